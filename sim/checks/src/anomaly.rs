@@ -4,7 +4,6 @@
 //! A check names the exact subject. It cannot see the causes: `causes::Labels::explain` decides.
 
 use std::ops::Range;
-use std::panic::Location;
 use std::sync::Arc;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
@@ -12,6 +11,8 @@ use plan::HostId;
 use plan::history::Value;
 use state::{ContributingEvent, GroupPartition};
 use streams::reference::DifferenceCause;
+
+use crate::Problem;
 
 /// The kind of an anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -286,10 +287,12 @@ impl Scope {
         offsets: Range<Offset>,
         is_read_committed: bool,
     ) -> Vec<Scope> {
-        let own = [Subject::Reads(log, ReaderClass::Group(group.into())), Subject::Group(group.into())];
-        let own = own.map(|subject| subject.over(offsets.clone()));
+        let of_group = [Subject::Reads(log, ReaderClass::Group(group.into())), Subject::Group(group.into())];
+        let of_group = of_group.map(|subject| subject.over(offsets.clone()));
         let all = Scope::of_unread(log, offsets, is_read_committed).into_iter();
-        all.filter(|scope| scope.subject != Subject::Reads(log, ReaderClass::Standalone)).chain(own).collect()
+        all.filter(|scope| scope.subject != Subject::Reads(log, ReaderClass::Standalone))
+            .chain(of_group)
+            .collect()
     }
 }
 
@@ -323,10 +326,8 @@ pub struct Anomaly {
     /// any of them can explain the anomaly. Scopes with the same range as the first refer to the same
     /// offsets.
     pub scopes: Vec<Scope>,
-    /// The message to show if the anomaly is a violation: subject, expectation and observation.
-    pub summary: String,
-    /// See [`crate::Violation::rule`].
-    pub rule: &'static Location<'static>,
+    /// What is wrong: subject, expectation and observation.
+    pub problem: Problem,
     /// The log concerned.
     pub log: Option<usize>,
     /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
@@ -365,13 +366,15 @@ pub struct Anomaly {
 
 impl Anomaly {
     /// Returns an anomaly of one record, detected as it happens.
-    #[track_caller]
-    pub fn new(kind: AnomalyKind, scopes: impl IntoIterator<Item = Scope>, summary: String) -> Anomaly {
+    pub fn new(
+        kind: AnomalyKind,
+        scopes: impl IntoIterator<Item = Scope>,
+        problem: impl Into<Problem>,
+    ) -> Anomaly {
         Anomaly {
             kind,
             scopes: scopes.into_iter().collect(),
-            summary,
-            rule: Location::caller(),
+            problem: problem.into(),
             log: None,
             reported_partition: None,
             cluster: None,
@@ -460,15 +463,14 @@ impl Anomaly {
     }
 
     /// Creates an anomaly at offsets of a log, whose only scope is these offsets of `subject`.
-    #[track_caller]
     pub fn of_offsets(
         kind: AnomalyKind,
         subject: fn(usize) -> Subject,
         log: usize,
         offsets: Range<Offset>,
-        summary: String,
+        problem: impl Into<Problem>,
     ) -> Anomaly {
-        Anomaly::new(kind, [subject(log).over(offsets.clone())], summary).at(log, offsets)
+        Anomaly::new(kind, [subject(log).over(offsets.clone())], problem).at(log, offsets)
     }
 
     /// Reports the anomaly under a whole topic.

@@ -17,6 +17,13 @@ use crate::{
     CHECKS, CheckDefinition, CheckResult, Coverage, Finding, Findings, Interest, Level, Measurements,
 };
 
+/// What keeps all checks from running, if a cause explains it.
+#[derive(Debug, thiserror::Error)]
+enum ClusterViolation {
+    #[error("no controller was ever elected")]
+    NoController,
+}
+
 /// The check that reports a quorum which never formed.
 const QUORUM_FORMATION_CHECK: &str = "quorum-leader-elected";
 
@@ -296,8 +303,8 @@ impl Checker {
         self.model.close_ledger(end);
         self.causes.finish(end, &self.model);
         let last = end.as_event();
-        let summary = "no controller was ever elected".to_owned();
-        let no_quorum = Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], summary);
+        let no_quorum =
+            Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], ClusterViolation::NoController);
         // Where a setting keeps the quorum from forming there is no cluster to check.
         let has_cluster = self.model.has_had_controller()
             || !self.causes.labels().explain(&no_quorum, end.event).unexplained.is_empty();

@@ -1,7 +1,6 @@
 //! The results of checks: violations, explained losses and counts.
 
 use std::ops::Range;
-use std::panic::Location;
 
 use broker::collections::{VecMap, VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
@@ -13,9 +12,9 @@ use reports::render::counted;
 use scenarios::model::Level;
 use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
 
-use crate::Cause;
 use crate::anomaly::Anomaly;
 use crate::causes::metadata_lost::ReplacedDisks;
+use crate::{Cause, Problem};
 
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,9 +31,9 @@ pub struct Violation {
     pub offsets: Option<(Offset, Offset)>,
     /// The consumer group concerned.
     pub group: Option<String>,
-    /// The rule that is violated, as the place in its check that reports it. It identifies the violation in other runs.
-    pub rule: &'static Location<'static>,
-    /// A one-sentence description of the violation.
+    /// What is wrong. The check and its [kind](Problem::is_same_kind) identify the violation in other runs.
+    pub problem: Problem,
+    /// The message of `problem`, with what later stages add, such as the name of the cluster.
     pub summary: String,
     /// The evidence, oldest first.
     pub steps: Vec<EvidenceStep>,
@@ -45,8 +44,14 @@ impl Violation {
     const MAX_EVIDENCE_STEPS: usize = 12;
 
     /// Returns a violation that was detected at `event` and concerns the log with this index.
-    #[track_caller]
-    pub fn detected_at(event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) -> Violation {
+    pub fn detected_at(
+        event: &TraceEvent,
+        model: &Model,
+        log: Option<usize>,
+        problem: impl Into<Problem>,
+    ) -> Violation {
+        let problem = problem.into();
+        let summary = problem.to_string();
         let mut steps = model.evidence(log, Self::MAX_EVIDENCE_STEPS);
         if steps.last().is_none_or(|last| last.event < event.event) {
             let at = event.at;
@@ -61,17 +66,31 @@ impl Violation {
             partition: log.map(|log| model.log(log).id.partition.clone()),
             offsets: None,
             group: None,
-            rule: Location::caller(),
+            problem,
             summary,
             steps,
         }
     }
 
     /// Returns a violation that was detected at the end of the run.
-    #[track_caller]
-    pub fn detected_at_end(end: &EndOfRun, model: &Model, log: Option<usize>, summary: String) -> Violation {
+    pub fn detected_at_end(
+        end: &EndOfRun,
+        model: &Model,
+        log: Option<usize>,
+        problem: impl Into<Problem>,
+    ) -> Violation {
         let steps = model.evidence(log, Self::MAX_EVIDENCE_STEPS);
-        Violation { steps, ..Violation::detected_at(&end.as_event(), model, log, summary) }
+        Violation { steps, ..Violation::detected_at(&end.as_event(), model, log, problem) }
+    }
+
+    /// Appends a remark to the message, also where the evidence repeats it.
+    pub(crate) fn append(&mut self, remark: &str) {
+        if let Some(last) = self.steps.last_mut()
+            && last.description == self.summary
+        {
+            last.description += remark;
+        }
+        self.summary += remark;
     }
 
     /// Sets the consumer group concerned.
@@ -218,50 +237,52 @@ impl Findings {
     }
 
     /// Records a violation that this event shows, with the recent history of `log` as evidence.
-    #[track_caller]
-    pub fn report(&mut self, event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) {
-        self.violation(Violation::detected_at(event, model, log, summary));
+    pub fn report(
+        &mut self,
+        event: &TraceEvent,
+        model: &Model,
+        log: Option<usize>,
+        problem: impl Into<Problem>,
+    ) {
+        self.violation(Violation::detected_at(event, model, log, problem));
     }
 
     /// Counts one comparison, and [reports](Findings::report) the problem that it has found, if any.
-    #[track_caller]
     pub fn compared(
         &mut self,
         event: &TraceEvent,
         model: &Model,
         log: Option<usize>,
-        problem: Option<String>,
+        problem: Option<impl Into<Problem>>,
     ) {
         self.count_comparison(1);
-        if let Some(summary) = problem {
-            self.report(event, model, log, summary);
+        if let Some(problem) = problem {
+            self.report(event, model, log, problem);
         }
     }
 
     /// Like [`Findings::report`], for a violation that concerns a group.
-    #[track_caller]
     pub fn report_in_group(
         &mut self,
         event: &TraceEvent,
         model: &Model,
         log: Option<usize>,
-        summary: String,
+        problem: impl Into<Problem>,
         group: &str,
     ) {
-        self.violation(Violation::detected_at(event, model, log, summary).in_group(group));
+        self.violation(Violation::detected_at(event, model, log, problem).in_group(group));
     }
 
     /// Like [`Findings::report`], for a violation that concerns these offsets.
-    #[track_caller]
     pub fn report_offsets(
         &mut self,
         event: &TraceEvent,
         model: &Model,
         log: Option<usize>,
-        summary: String,
+        problem: impl Into<Problem>,
         offsets: Range<Offset>,
     ) {
-        let violation = Violation::detected_at(event, model, log, summary);
+        let violation = Violation::detected_at(event, model, log, problem);
         self.violation(violation.with_offsets(offsets.start, offsets.end));
     }
 }

@@ -16,7 +16,8 @@
 //! | `checker.rs` | [`Checker`], [`Check`], [`CheckResults`] |
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
 //! | `findings.rs` | [`Findings`], [`Violation`], [`ExplainedAnomaly`], [`Finding`]: the results of a check |
-//! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
+//! | `problem.rs` | [`Problem`]: what is wrong, as a variant of the enum of a check |
+//! | `anomaly.rs` | [`anomaly::Anomaly`]: what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations, or into harm with a cause |
 //! | `measure/` | [`Measurements`]: availability, and the progress of readers |
@@ -28,10 +29,17 @@
 //! a truncation never extends a log.
 //!
 //! ```
+//! use broker::ids::{LogId, Offset};
 //! use broker::trace::Observation::Truncated;
 //! use kafkasim_checks::{Check, Findings, Interest};
 //! use state::{Model, ModelStep};
 //! use plan::trace::{EventData, TraceEvent};
+//!
+//! #[derive(Debug, thiserror::Error)]
+//! enum TruncationViolation {
+//!     #[error("{log} is truncated to offset {to}, expected at most {from}")]
+//!     Extended { log: LogId, from: Offset, to: Offset },
+//! }
 //!
 //! struct TruncationShortens;
 //!
@@ -44,8 +52,8 @@
 //!         let EventData::Node(Truncated { log, from, to, .. }) = &event.data else { return };
 //!         findings.count_comparison(1);
 //!         if to > from {
-//!             let summary = format!("{log} is truncated to offset {to}, expected at most {from}");
-//!             findings.report(event, model, step.log, summary);
+//!             let problem = TruncationViolation::Extended { log: log.clone(), from: *from, to: *to };
+//!             findings.report(event, model, step.log, problem);
 //!         }
 //!     }
 //! }
@@ -63,6 +71,7 @@ mod interest;
 pub mod measure;
 #[cfg(test)]
 mod model_tests;
+mod problem;
 pub mod properties;
 mod tolerated;
 
@@ -72,6 +81,7 @@ pub use checker::{Check, CheckResults, Checker};
 pub use findings::{ExplainedAnomaly, Finding, Findings, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::Measurements;
+pub use problem::Problem;
 pub use properties::limits::WithinLimits;
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;

@@ -61,7 +61,7 @@ impl LabeledPart {
         let cause =
             Cause::from(Unknown { has_external_clients: model.config().has_external_clients, stalled });
         let (_, harm) = *cause.entry(anomaly.kind)?;
-        let responsible = vec![ContributingEvent::event(event, anomaly.summary.clone())];
+        let responsible = vec![ContributingEvent::event(event, anomaly.problem.to_string())];
         Some(LabeledPart { reason: cause.text(), cause, harm, responsible, suspends_invariants: false })
     }
 }
@@ -213,28 +213,28 @@ impl ExplainedAnomalies {
     /// dropped.
     fn merge_loss(&mut self, loss: ExplainedAnomaly) {
         let is_full = self.labeled.len() >= MAX_LISTED_LOSSES;
-        let has_same_reason = |known: &ExplainedAnomaly| {
-            (known.anomaly, known.effect, known.cause.kind(), &known.reason)
+        let has_same_reason = |entry: &ExplainedAnomaly| {
+            (entry.anomaly, entry.effect, entry.cause.kind(), &entry.reason)
                 == (loss.anomaly, loss.effect, loss.cause.kind(), &loss.reason)
         };
-        let is_same_entry = |known: &ExplainedAnomaly| {
-            has_same_reason(known)
-                && (&known.partition, &known.cluster) == (&loss.partition, &loss.cluster)
-                && (known.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
+        let is_same_entry = |entry: &ExplainedAnomaly| {
+            has_same_reason(entry)
+                && (&entry.partition, &entry.cluster) == (&loss.partition, &loss.cluster)
+                && (entry.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
         };
         let keeps_details = self.labeled.len() < Findings::MAX_VIOLATIONS;
-        let same = self.labeled.iter().rposition(|known| {
-            is_same_entry(known) && (!keeps_details || known.responsible == loss.responsible)
+        let same = self.labeled.iter().rposition(|entry| {
+            is_same_entry(entry) && (!keeps_details || entry.responsible == loss.responsible)
         });
-        if let Some(known) = same.map(|index| &mut self.labeled[index]) {
-            known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
-            known.records += loss.records;
-            known.deleted.extend(loss.deleted);
-            known.event = loss.event;
-            known.at = loss.at;
-        } else if let Some(known) = self.labeled.iter_mut().find(|known| is_full && has_same_reason(known)) {
-            known.records += loss.records;
-            known.deleted.extend(loss.deleted);
+        if let Some(entry) = same.map(|index| &mut self.labeled[index]) {
+            entry.offsets = (entry.offsets.0.min(loss.offsets.0), entry.offsets.1.max(loss.offsets.1));
+            entry.records += loss.records;
+            entry.deleted.extend(loss.deleted);
+            entry.event = loss.event;
+            entry.at = loss.at;
+        } else if let Some(entry) = self.labeled.iter_mut().find(|entry| is_full && has_same_reason(entry)) {
+            entry.records += loss.records;
+            entry.deleted.extend(loss.deleted);
         } else {
             self.labeled.push(loss);
         }
@@ -301,17 +301,17 @@ fn remove_uncopied(findings: &mut [Finding]) {
     for uncopied in
         findings.iter().flat_map(|finding| &finding.labeled).filter(is_uncopied).cloned().collect::<Vec<_>>()
     {
-        let has_others = |own: &mut ExplainedAnomaly| {
-            let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);
-            if !is_deletion(&own.cause)
-                || own.anomaly != Harm::Lost
-                || own.partition != uncopied.partition
+        let has_others = |loss: &mut ExplainedAnomaly| {
+            let shared = loss.offsets.1.min(uncopied.offsets.1) + 1 - loss.offsets.0.max(uncopied.offsets.0);
+            if !is_deletion(&loss.cause)
+                || loss.anomaly != Harm::Lost
+                || loss.partition != uncopied.partition
                 || shared <= 0
             {
                 return true;
             }
-            own.records = own.records.saturating_sub(uncopied.records.min(shared as u64));
-            own.records > 0
+            loss.records = loss.records.saturating_sub(uncopied.records.min(shared as u64));
+            loss.records > 0
         };
         for finding in findings.iter_mut() {
             finding.labeled.retain_mut(has_others);
@@ -326,14 +326,12 @@ fn violation(
     event: &TraceEvent,
     model: &Model,
 ) -> Violation {
-    let summary = match offsets {
-        Some(part) if offsets != anomaly.offsets.as_ref() => {
-            format!("{}; no cause explains offsets {}..{}", anomaly.summary, part.start, part.end)
-        }
-        _ => anomaly.summary.clone(),
-    };
-    let mut violation = Violation::detected_at(event, model, anomaly.log, summary);
-    violation.rule = anomaly.rule;
+    let mut violation = Violation::detected_at(event, model, anomaly.log, anomaly.problem.clone());
+    if let Some(part) = offsets
+        && offsets != anomaly.offsets.as_ref()
+    {
+        violation.append(&format!("; no cause explains offsets {}..{}", part.start, part.end));
+    }
     violation.offsets = offsets.map(inclusive);
     violation.group.clone_from(&anomaly.group);
     let evidence = anomaly

@@ -22,6 +22,12 @@ struct Seen {
     end_reason: EndReason,
 }
 
+#[derive(Debug, thiserror::Error)]
+enum DurabilityViolation {
+    #[error("it is gone")]
+    Gone,
+}
+
 const DURABLE: &str = "acked-writes-durable";
 
 fn finding(check: &'static str, result: CheckResult) -> Finding {
@@ -54,7 +60,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         partition: Some(partition),
         offsets: None,
         group: None,
-        rule: std::panic::Location::caller(),
+        problem: DurabilityViolation::Gone.into(),
         summary: "it is gone".to_owned(),
         steps: Vec::new(),
     };

@@ -2,8 +2,16 @@
 
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum AssertionViolation {
+    #[error("{host} panics: {message}")]
+    Panic { host: String, message: String },
+}
 
 /// Checks that no host panics, whether on a broker's `invariant!` assertion or on an unexpected error.
 /// Evaluated once per boot. Source: ours (DESIGN: a panic in a node is itself a violation).
@@ -23,8 +31,8 @@ impl Check for BrokerInvariants {
             EventData::World(WorldEvent::Stopped { kind: StopKind::Panic { message } }) => {
                 let name = event.host.map_or("a machine".to_owned(), |host| model.name(host));
                 let message = message.lines().next().unwrap_or_default();
-                let summary = format!("{name} panics: {message}");
-                findings.report(event, model, None, summary);
+                let problem = AssertionViolation::Panic { host: name, message: message.to_owned() };
+                findings.report(event, model, None, problem);
             }
             _ => {}
         }

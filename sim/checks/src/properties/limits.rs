@@ -1,16 +1,61 @@
 //! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
 
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use reports::model::{MirrorFlow, SiteFailover, WITHIN_LIMITS};
+use reports::model::{MirrorFlow, SiteFailover, Stall, WITHIN_LIMITS};
 use reports::render::counted;
 use reports::time::seconds;
 use state::{CheckerConfig, EndOfRun, Model, ModelStep};
+use thiserror::Error;
 
 use crate::measure::readers::ReaderProgress;
 use crate::{Check, Findings, Interest, Measurements, Violation};
 
-/// A measured value with its description and the consumer group concerned.
-type Measured = (u64, String, Option<String>);
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum LimitViolation {
+    #[error("{seen}, expected at most {} (max_unavailable)", seconds(*limit_us))]
+    Unavailable { seen: Measurement, limit_us: u64 },
+    #[error("{seen}, expected at most {limit} (max_lag)")]
+    Lag { seen: Measurement, limit: u64 },
+    #[error("{seen}, expected at most {limit} (max_dropped)")]
+    Dropped { seen: Measurement, limit: u64 },
+    #[error("{seen}, expected at most {limit} (max_exits)")]
+    Exits { seen: Measurement, limit: u64 },
+    #[error("{seen}, expected at most {limit} (max_stuck)")]
+    Stuck { seen: Measurement, limit: u64 },
+}
+
+/// A value that a limit applies to.
+#[derive(Debug, Error)]
+enum Measurement {
+    #[error("the lag of group {group} on the cluster of its producers reached {count}")]
+    UnreachableLag { group: String, count: u64 },
+    #[error("{writes} {partition} were unavailable for {}", seconds(*us))]
+    WritesUnavailable { writes: String, partition: String, us: u64 },
+    #[error("reads of {partition} were unavailable for {}", seconds(*us))]
+    ReadsUnavailable { partition: String, us: u64 },
+    #[error("{}", stall.describe(group))]
+    GroupStalled { group: String, stall: Box<Stall> },
+    #[error("the flow from {from} to {to} made no progress for {}", seconds(*us))]
+    FlowStalled { from: String, to: String, us: u64 },
+    #[error("writes stopped for {} in the failover to {to}", seconds(*us))]
+    WritesInFailover { us: u64, to: String },
+    #[error("group {group} stopped for {} in the failover to {to}", seconds(*us))]
+    GroupInFailover { group: String, us: u64, to: String },
+    #[error("the lag of the flow from {from} to {to} reached {records}")]
+    FlowLag { from: String, to: String, records: u64 },
+    #[error("the lag of {reader} reached {records}")]
+    ReaderLag { reader: String, records: u64 },
+    #[error("the number of records lost in a producer's buffer or deleted early by retention is {count}")]
+    DroppedRecords { count: u64 },
+    #[error("{host} exited: {reason}; found {}", counted(*count, "error exit"))]
+    Exits { host: String, reason: String, count: u64 },
+    #[error("{first}; found {}", counted(*count, "endless stall"))]
+    EndlessStalls { first: String, count: u64 },
+}
+
+/// A measured value, what it measures, and the consumer group concerned.
+type Measured = (u64, Measurement, Option<String>);
 
 /// Checks the limits of `[expect]` against the measurements of the report. Source: ours.
 ///
@@ -18,8 +63,8 @@ type Measured = (u64, String, Option<String>);
 /// resumes, a run within that limit is inconclusive.
 #[derive(Debug, Default)]
 pub struct WithinLimits {
-    /// The exits of clients with an error, each as a sentence.
-    exits: Vec<String>,
+    /// The name and the reason of each client that has exited with an error.
+    exits: Vec<(String, String)>,
 }
 
 impl WithinLimits {
@@ -52,7 +97,7 @@ impl Check for WithinLimits {
             && kind.is_error_exit()
             && !model.is_server(host)
         {
-            self.exits.push(format!("{} exited: {reason}", model.name(host)));
+            self.exits.push((model.name(host), reason.to_string()));
         }
     }
 
@@ -67,16 +112,15 @@ impl Check for WithinLimits {
             outages(measured),
             lags(measured),
             dropped(measured),
-            listed(&self.exits, "error exit"),
-            listed(&endless_stalls(measured, end, model), "endless stall"),
+            exits(&self.exits),
+            stuck(&endless_stalls(measured, end, model)),
         ];
         for ((name, is_duration), mut values) in Self::BOUNDS.iter().zip(all) {
             let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
             let unreachable = end.sites.as_ref().map(|sites| sites.unreachable_records()).unwrap_or_default();
             if *name == "max_lag" {
                 for (id, count) in &unreachable {
-                    let seen =
-                        format!("the lag of group {id} on the cluster of its producers reached {count}");
+                    let seen = Measurement::UnreachableLag { group: id.to_string(), count: *count };
                     values.push((*count, seen, Some(id.to_string())));
                 }
             }
@@ -93,14 +137,23 @@ impl Check for WithinLimits {
                 continue;
             }
             findings.count_comparison(values.len() as u64);
-            if let Some((_, seen, group)) = values.into_iter().max().filter(|(value, ..)| *value > limit) {
-                let limit = if *is_duration { seconds(limit) } else { limit.to_string() };
-                let summary = format!("{seen}, expected at most {limit} ({name})");
+            // Of equal values, the one whose description sorts last is reported.
+            let highest = values
+                .into_iter()
+                .max_by_key(|(value, seen, group)| (*value, seen.to_string(), group.clone()));
+            if let Some((_, seen, group)) = highest.filter(|(value, ..)| *value > limit) {
+                let problem = match *name {
+                    "max_unavailable" => LimitViolation::Unavailable { seen, limit_us: limit },
+                    "max_lag" => LimitViolation::Lag { seen, limit },
+                    "max_dropped" => LimitViolation::Dropped { seen, limit },
+                    "max_exits" => LimitViolation::Exits { seen, limit },
+                    _ => LimitViolation::Stuck { seen, limit },
+                };
                 // The timeline is the evidence, not the last events of the run.
                 findings.violation(Violation {
                     steps: Vec::new(),
                     group,
-                    ..Violation::detected_at_end(end, model, None, summary)
+                    ..Violation::detected_at_end(end, model, None, problem)
                 });
             }
         }
@@ -117,39 +170,37 @@ impl Measurements {
 fn outages(measured: &Measurements) -> Vec<Measured> {
     let mut all = Vec::new();
     for (partition, availability) in &measured.availability {
-        let writes = availability
+        let windows = availability
             .windows
             .iter()
             .map(|window| (window.to_us - window.from_us, window.subject() + " to"));
-        for (us, what) in
-            [writes.max().unwrap_or_default(), (availability.unreadable_us, "reads of".to_owned())]
-        {
-            all.push((us, format!("{what} {partition} were unavailable for {}", seconds(us)), None));
-        }
+        let (us, writes) = windows.max().unwrap_or_default();
+        all.push((us, Measurement::WritesUnavailable { writes, partition: partition.to_string(), us }, None));
+        let us = availability.unreadable_us;
+        all.push((us, Measurement::ReadsUnavailable { partition: partition.to_string(), us }, None));
     }
     for reader in &measured.readers {
         for stall in &reader.stalls {
             let us = stall.duration_us();
             let seen = match &reader.group {
-                Some(id) => stall.describe(id),
-                None => format!("reads of {} were unavailable for {}", stall.partition, seconds(us)),
+                Some(id) => Measurement::GroupStalled { group: id.clone(), stall: Box::new(stall.clone()) },
+                None => Measurement::ReadsUnavailable { partition: stall.partition.to_string(), us },
             };
             all.push((us, seen, reader.group.clone()));
         }
     }
     for MirrorFlow { from, to, longest_stall_us: us, .. } in flows(measured) {
-        all.push((*us, format!("the flow from {from} to {to} made no progress for {}", seconds(*us)), None));
+        all.push((*us, Measurement::FlowStalled { from: from.clone(), to: to.clone(), us: *us }, None));
     }
     for SiteFailover { to, writes_unavailable_us, groups, .. } in failovers(measured) {
-        let stopped = |what: &str, us| {
-            (us, format!("{what} stopped for {} in the failover to {to}", seconds(us)), None)
-        };
-        all.extend(writes_unavailable_us.map(|us| stopped("writes", us)));
-        all.extend(
-            groups
-                .iter()
-                .filter_map(|(id, group)| Some(stopped(&format!("group {id}"), group.unavailable_us?))),
-        );
+        if let Some(us) = *writes_unavailable_us {
+            all.push((us, Measurement::WritesInFailover { us, to: to.clone() }, None));
+        }
+        for (id, group) in groups {
+            if let Some(us) = group.unavailable_us {
+                all.push((us, Measurement::GroupInFailover { group: id.clone(), us, to: to.clone() }, None));
+            }
+        }
     }
     all
 }
@@ -167,23 +218,23 @@ fn lags(measured: &Measurements) -> Vec<Measured> {
     for MirrorFlow { from, to, max_lag, .. } in flows(measured) {
         all.push((
             max_lag.records,
-            format!("the lag of the flow from {from} to {to} reached {}", max_lag.records),
+            Measurement::FlowLag { from: from.clone(), to: to.clone(), records: max_lag.records },
             None,
         ));
     }
     for ReaderProgress { name, group, max_lag, .. } in &measured.readers {
-        all.push((max_lag.records, format!("the lag of {name} reached {}", max_lag.records), group.clone()));
+        all.push((
+            max_lag.records,
+            Measurement::ReaderLag { reader: name.clone(), records: max_lag.records },
+            group.clone(),
+        ));
     }
     all
 }
 
 fn dropped(measured: &Measurements) -> Vec<Measured> {
     let count = measured.dropped_records.iter().map(|dropped| dropped.count).sum();
-    vec![(
-        count,
-        format!("the number of records lost in a producer's buffer or deleted early by retention is {count}"),
-        None,
-    )]
+    vec![(count, Measurement::DroppedRecords { count }, None)]
 }
 
 /// Returns what the settle phase has given up on, or else the stalled readers that it has not waited for.
@@ -200,15 +251,24 @@ fn endless_stalls(measured: &Measurements, end: &EndOfRun, model: &Model) -> Vec
         stalls.extend(open.map(|stall| format!("{} is stuck on {}", reader.name, stall.partition)));
     }
     // A member that is still processing its last poll is not stuck.
-    if !stalls.is_empty() && model.ledger().totals(end, model).readers.values().all(|own| own.pending == 0) {
+    if !stalls.is_empty()
+        && model.ledger().totals(end, model).readers.values().all(|reader| reader.pending == 0)
+    {
         stalls.clear();
     }
     stalls
 }
 
-/// Returns the number of these things, with the first as an example.
-fn listed(all: &[String], noun: &str) -> Vec<Measured> {
+/// Returns the number of exits, with the first as an example.
+fn exits(all: &[(String, String)]) -> Vec<Measured> {
     let count = all.len() as u64;
-    let first = all.first().map_or("", String::as_str);
-    vec![(count, format!("{first}; found {}", counted(count, noun)), None)]
+    let (host, reason) = all.first().cloned().unwrap_or_default();
+    vec![(count, Measurement::Exits { host, reason, count }, None)]
+}
+
+/// Returns the number of endless stalls, with the first as an example.
+fn stuck(all: &[String]) -> Vec<Measured> {
+    let count = all.len() as u64;
+    let first = all.first().cloned().unwrap_or_default();
+    vec![(count, Measurement::EndlessStalls { first, count }, None)]
 }

@@ -10,8 +10,31 @@ use broker::trace::{MetadataEvent, Observation, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum MetadataViolation {
+    #[error("the metadata log starts at offset {start}, but no snapshot ends there")]
+    NoSnapshotAtLogStart { start: Offset },
+    #[error("a snapshot ends at offset {offset}, beyond the committed offset {committed}")]
+    SnapshotUncommitted { offset: Offset, committed: Offset },
+    #[error("the snapshot that ends at offset {offset} has epoch {epoch}, expected {expected}")]
+    WrongSnapshotEpoch { offset: Offset, epoch: LeaderEpoch, expected: LeaderEpoch },
+    #[error("loaded a snapshot that ends at offset {offset} while it is the quorum leader")]
+    LeaderLoadedSnapshot { offset: Offset },
+    #[error("{host}: the record at offset {offset} of the metadata log differs from that of {other}")]
+    RecordDiffers { host: String, offset: Offset, other: String },
+    #[error(
+        "{host}: the applied metadata below offset {offset} of the metadata log differs from that of \
+         {other}"
+    )]
+    AppliedMetadataDiffers { host: String, offset: Offset, other: String },
+    #[error("{host}: the snapshot below offset {offset} of the metadata log differs from that of {other}")]
+    SnapshotDiffers { host: String, offset: Offset, other: String },
+}
 
 /// Checks that each node has a snapshot on disk that ends at the start offset of its metadata log (Q-14). A
 /// snapshot covers only committed records, its epoch is that of the last record it covers, and a leader never
@@ -23,28 +46,32 @@ pub struct SnapshotAtLogStart {
 }
 
 impl SnapshotAtLogStart {
-    fn check_log_start(&self, key: (HostId, u32), start: Offset) -> Option<String> {
+    fn check_log_start(&self, key: (HostId, u32), start: Offset) -> Option<MetadataViolation> {
         let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
         if has_one {
             return None;
         }
-        Some(format!("the metadata log starts at offset {start}, but no snapshot ends there"))
+        Some(MetadataViolation::NoSnapshotAtLogStart { start })
     }
 
-    fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
+    fn written(
+        &mut self,
+        host: HostId,
+        offset: Offset,
+        epoch: LeaderEpoch,
+        model: &Model,
+    ) -> Option<MetadataViolation> {
         self.ends.entry((host, model.metadata_log_generation(host))).or_default().insert(offset);
         let (_, log) = model.metadata_log()?;
         let committed = log.committed.end();
         if offset > committed {
-            return Some(format!(
-                "a snapshot ends at offset {offset}, beyond the committed offset {committed}"
-            ));
+            return Some(MetadataViolation::SnapshotUncommitted { offset, committed });
         }
         let found = log.committed.epoch_at(offset - 1)?;
         if found == epoch {
             return None;
         }
-        Some(format!("the snapshot that ends at offset {offset} has epoch {epoch}, expected {found}"))
+        Some(MetadataViolation::WrongSnapshotEpoch { offset, epoch, expected: found })
     }
 }
 
@@ -61,13 +88,7 @@ impl Check for SnapshotAtLogStart {
             Observation::SnapshotLoaded { offset, .. } => {
                 self.ends.entry(key).or_default().insert(*offset);
                 let leads = model.leads_quorum(host);
-                if leads {
-                    Some(format!(
-                        "loaded a snapshot that ends at offset {offset} while it is the quorum leader"
-                    ))
-                } else {
-                    None
-                }
+                if leads { Some(MetadataViolation::LeaderLoadedSnapshot { offset: *offset }) } else { None }
             }
             Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }
                 if log.is_metadata() =>
@@ -83,7 +104,7 @@ impl Check for SnapshotAtLogStart {
             }
             _ => return,
         };
-        let problem = problem.map(|problem| format!("{}: {problem}", model.name(host)));
+        let problem = problem.map(|problem| Problem::about(model.name(host), problem));
         findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }
 }
@@ -104,13 +125,13 @@ pub struct MetadataLogMatching {
 /// Compares `reported` with the first value reported for `offset`. Returns `None` if this is the first,
 /// `Some(None)` if they agree, and otherwise the host that reported the different value.
 fn compare_with_first<T: PartialEq>(
-    known: &mut VecMap<Offset, (HostId, T)>,
+    first_reports: &mut VecMap<Offset, (HostId, T)>,
     offset: Offset,
     host: HostId,
     reported: T,
 ) -> Option<Option<HostId>> {
-    let Some((other, first)) = known.get(&offset) else {
-        known.insert(offset, (host, reported));
+    let Some((other, first)) = first_reports.get(&offset) else {
+        first_reports.insert(offset, (host, reported));
         return None;
     };
     Some((*first != reported).then_some(*other))
@@ -132,23 +153,17 @@ impl Check for MetadataLogMatching {
 
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
-        let (offset, compared, description) = match observation {
-            Observation::MetadataCommitted { offset, record: data } if model.node_of(host).is_some() => (
-                *offset,
-                compare_with_first(&mut self.records, *offset, host, without_min_isr(data.clone())),
-                "the record at",
-            ),
-            Observation::MetadataApplied { offset, digest } => (
-                *offset,
-                compare_with_first(&mut self.applied, *offset, host, *digest),
-                "the applied metadata below",
-            ),
+        let (offset, compared) = match observation {
+            Observation::MetadataCommitted { offset, record: data } if model.node_of(host).is_some() => {
+                (*offset, compare_with_first(&mut self.records, *offset, host, without_min_isr(data.clone())))
+            }
+            Observation::MetadataApplied { offset, digest } => {
+                (*offset, compare_with_first(&mut self.applied, *offset, host, *digest))
+            }
             Observation::SnapshotWritten { offset, digest, .. }
-            | Observation::SnapshotLoaded { offset, digest, .. } => (
-                *offset,
-                compare_with_first(&mut self.snapshots, *offset, host, *digest),
-                "the snapshot below",
-            ),
+            | Observation::SnapshotLoaded { offset, digest, .. } => {
+                (*offset, compare_with_first(&mut self.snapshots, *offset, host, *digest))
+            }
             _ => return,
         };
         findings.examined += 1;
@@ -160,10 +175,17 @@ impl Check for MetadataLogMatching {
         }
         let name = model.name(host);
         let other = model.name(other);
-        let summary =
-            format!("{name}: {description} offset {offset} of the metadata log differs from that of {other}");
+        let problem = match observation {
+            Observation::MetadataCommitted { .. } => {
+                MetadataViolation::RecordDiffers { host: name, offset, other }
+            }
+            Observation::MetadataApplied { .. } => {
+                MetadataViolation::AppliedMetadataDiffers { host: name, offset, other }
+            }
+            _ => MetadataViolation::SnapshotDiffers { host: name, offset, other },
+        };
         let log = model.metadata_log().map(|(log, _)| log);
-        findings.report(event, model, log, summary);
+        findings.report(event, model, log, problem);
     }
 }
 

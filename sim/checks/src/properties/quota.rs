@@ -9,8 +9,21 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum QuotaViolation {
+    #[error("throttles {client_id}, which has no {quota}")]
+    ThrottledWithoutQuota { client_id: String, quota: &'static str },
+    #[error(
+        "throttles {client_id} for {ms} ms after {bytes} bytes, expected at most {max_ms} ms with \
+         {quota}={rate}"
+    )]
+    ThrottledTooLong { client_id: String, ms: u64, bytes: u64, max_ms: u64, quota: &'static str, rate: u64 },
+}
 
 /// Checks that a client is throttled only while it has a quota, and no longer than it takes to
 /// bring its recent traffic on that broker down to the quota. Source: KIP-13, KIP-219,
@@ -55,15 +68,24 @@ fn windows(config: &CheckerConfig) -> (Duration, Duration) {
 }
 
 impl ThrottlingLegal {
-    /// Records a broker's quota decision. Returns a description of it if the throttle time is too long.
-    fn check_broker(&mut self, broker: HostId, observation: &Observation, model: &Model) -> Option<String> {
+    /// Records a broker's quota decision. Returns a problem if the throttle time is too long.
+    fn check_broker(
+        &mut self,
+        broker: HostId,
+        observation: &Observation,
+        model: &Model,
+    ) -> Option<QuotaViolation> {
         let &Observation::QuotaChecked { ref client_id, quota, bytes, throttle_time } = observation else {
             return None;
         };
         let config = model.config();
         let ms = throttle_time.as_millis() as u64;
         let Some(rate) = model.lowest_quota(broker, client_id, quota, model.now()) else {
-            return if ms > 0 { Some(format!("throttles {client_id}, which has no {quota}")) } else { None };
+            return if ms > 0 {
+                Some(QuotaViolation::ThrottledWithoutQuota { client_id: client_id.clone(), quota })
+            } else {
+                None
+            };
         };
         let (shortest, longest) = windows(config);
         let traffic = self.traffic.entry((broker, client_id.clone(), quota)).or_default();
@@ -78,9 +100,14 @@ impl ThrottlingLegal {
             return None;
         }
 
-        Some(format!(
-            "throttles {client_id} for {ms} ms after {total} bytes, expected at most {most} ms with {quota}={rate}"
-        ))
+        Some(QuotaViolation::ThrottledTooLong {
+            client_id: client_id.clone(),
+            ms,
+            bytes: total,
+            max_ms: most,
+            quota,
+            rate,
+        })
     }
 }
 
@@ -89,7 +116,7 @@ impl Check for ThrottlingLegal {
         Interest::THROTTLED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         // Outside clients may set quotas that the plan does not know.
         let Some(host) = event.host else { return };
         if model.config().has_external_clients {
@@ -97,12 +124,12 @@ impl Check for ThrottlingLegal {
         }
         let EventData::Node(observation) = &event.data else { return };
         let problem = self.check_broker(host, observation, model);
-        found.count_comparison(1);
+        findings.count_comparison(1);
         if let Some(problem) = problem
             && self.reported.insert(host)
         {
-            let summary = format!("{} {problem}", model.name(host));
-            found.report(event, model, None, summary);
+            let problem = Problem::by(model.name(host), problem);
+            findings.report(event, model, None, problem);
         }
     }
 }

@@ -4,15 +4,62 @@ use std::ops::Range;
 
 use broker::collections::VecMap;
 use broker::config::Tiering;
-use broker::ids::{Offset, ProducerId};
+use broker::ids::{LeaderEpoch, LogId, Offset, ProducerId};
 use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{EndOfRun, LogModel, Model, ModelStep, Replica, agreeing, upload_settings};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum TieredViolation {
+    #[error("but its last stable offset is {stable}")]
+    UploadUnstable { stable: Offset },
+    #[error(
+        "as {segment_bytes} bytes up to timestamp {segment_timestamp}, expected {bytes} bytes up to \
+         {max_timestamp}"
+    )]
+    WrongSegmentMetadata { segment_bytes: u64, segment_timestamp: i64, bytes: u64, max_timestamp: i64 },
+    #[error("with the leader epochs {epochs:?}, expected those of its log")]
+    WrongSegmentEpochs { epochs: Vec<(LeaderEpoch, Offset)> },
+    #[error("expected no upload yet by remote.log.copy.disable and remote.copy.lag.*")]
+    UploadEarly,
+    #[error("offsets {gap:?} of {log} are neither on the leader's disk nor in the object store")]
+    InNoTier { gap: Range<Offset>, log: LogId },
+    #[error(
+        "{host} deletes offsets {offsets:?} of {log} from its disk, expected local.retention.ms and \
+         local.retention.bytes to keep them"
+    )]
+    LocalDeletionEarly { host: String, offsets: Range<Offset>, log: LogId },
+    #[error("{host} deletes offsets {gap:?} of {log} from its disk, but no remote segment has these records")]
+    DeletedBeforeUpload { host: String, gap: Range<Offset>, log: LogId },
+    #[error(
+        "{host} serves offsets {offsets:?} of {log} from a remote segment that has other records there than \
+         the log"
+    )]
+    WrongRemoteRead { host: String, offsets: Range<Offset>, log: LogId },
+    #[error("expected it to continue after the remote segments, at offset {end}")]
+    UploadRepeated { end: Offset },
+    #[error(
+        "the remote copy of offsets {gap:?} of {log} is deleted, but the log start offset is {log_start}"
+    )]
+    RemoteDeletionEarly { gap: Range<Offset>, log: LogId, log_start: Offset },
+    #[error(
+        "{host} starts {log} from remote state at offset {start}, without the leader epoch of offset \
+         {offset}"
+    )]
+    LeaderEpochMissing { host: String, log: LogId, start: Offset, offset: Offset },
+    #[error(
+        "{host} starts {log} from remote state at offset {start}, without the producer state of offset \
+         {offset}"
+    )]
+    ProducerStateMissing { host: String, log: LogId, start: Offset, offset: Offset },
+}
 
 /// The replica that an event is about.
 struct Place<'a> {
@@ -34,9 +81,9 @@ fn change<'a>(
     Some((&tiered.change, Place { index, log, host, replica: log.replica(host)? }))
 }
 
-fn anomaly(kind: AnomalyKind, log: usize, offsets: Range<Offset>, summary: String) -> Anomaly {
+fn anomaly(kind: AnomalyKind, log: usize, offsets: Range<Offset>, problem: TieredViolation) -> Anomaly {
     let records = (offsets.end - offsets.start).unsigned_abs();
-    let anomaly = Anomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], summary);
+    let anomaly = Anomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], problem);
     Anomaly { is_passed: true, ..anomaly.at(log, offsets).with_record_count(records) }
 }
 
@@ -70,13 +117,13 @@ impl Place<'_> {
         })
     }
 
-    /// Describes why a segment may not be uploaded now or with this metadata, if that is so.
-    fn wrong_upload(&self, segment: &RemoteSegment, model: &Model) -> Option<String> {
+    /// Returns why a segment may not be uploaded now or with this metadata, if that is so.
+    fn wrong_upload(&self, segment: &RemoteSegment, model: &Model) -> Option<TieredViolation> {
         let Replica { chain, high_watermark, first_unstable_offset, .. } = self.replica;
         let offsets = &segment.offsets;
         let stable = first_unstable_offset.unwrap_or(Offset::MAX).min(*high_watermark);
         if offsets.end > stable {
-            return Some(format!("but its last stable offset is {stable}"));
+            return Some(TieredViolation::UploadUnstable { stable });
         }
         if !self.is_known_from(offsets.start, model) {
             return None;
@@ -84,13 +131,15 @@ impl Place<'_> {
         let bytes: u64 = self.log.batches(chain, offsets.clone()).map(|batch| u64::from(batch.bytes)).sum();
         let newest = self.log.batches(chain, offsets.clone()).map(|batch| batch.max_timestamp).max()?;
         if (segment.bytes, segment.max_timestamp) != (bytes, newest) {
-            return Some(format!(
-                "as {} bytes up to timestamp {}, expected {bytes} bytes up to {newest}",
-                segment.bytes, segment.max_timestamp
-            ));
+            return Some(TieredViolation::WrongSegmentMetadata {
+                segment_bytes: segment.bytes,
+                segment_timestamp: segment.max_timestamp,
+                bytes,
+                max_timestamp: newest,
+            });
         }
         if agreeing(segment, chain) != *offsets {
-            return Some(format!("with the leader epochs {:?}, expected those of its log", segment.epochs));
+            return Some(TieredViolation::WrongSegmentEpochs { epochs: segment.epochs.clone() });
         }
         // A timestamp in the future does not delay the upload.
         let is_future = newest >= model.wall_clock_ms(self.host);
@@ -99,7 +148,7 @@ impl Place<'_> {
         if self.has_reached(offsets, model, lag) {
             return None;
         }
-        Some("expected no upload yet by remote.log.copy.disable and remote.copy.lag.*".to_owned())
+        Some(TieredViolation::UploadEarly)
     }
 }
 
@@ -121,12 +170,9 @@ impl LogComplete {
             let gap = gap.start.max(*reported)..gap.end;
             if !gap.is_empty() {
                 *reported = gap.end;
-                let summary = format!(
-                    "offsets {gap:?} of {} are neither on the leader's disk nor in the object store",
-                    log.id
-                );
+                let problem = TieredViolation::InNoTier { gap: gap.clone(), log: log.id.clone() };
                 findings
-                    .anomaly(anomaly(AnomalyKind::InNoTier, index, gap, summary).counting_readable(false));
+                    .anomaly(anomaly(AnomalyKind::InNoTier, index, gap, problem).counting_readable(false));
             }
         }
     }
@@ -171,20 +217,20 @@ impl Check for LocalDeletionSafe {
         findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
         let retention = |tiering: Tiering| (tiering.local_retention_ms, tiering.local_retention_bytes);
         if at.is_known_from(offsets.start, model) && !at.has_reached(offsets, model, retention) {
-            let summary = format!(
-                "{} deletes offsets {offsets:?} of {} from its disk, expected local.retention.ms and local.retention.bytes to keep them",
-                model.name(at.host),
-                at.log.id
-            );
-            findings.report_offsets(event, model, step.log, summary, offsets.clone());
+            let problem = TieredViolation::LocalDeletionEarly {
+                host: model.name(at.host),
+                offsets: offsets.clone(),
+                log: at.log.id.clone(),
+            };
+            findings.report_offsets(event, model, step.log, problem, offsets.clone());
         }
         for gap in at.log.not_uploaded(&at.replica.chain, offsets.clone()) {
-            let summary = format!(
-                "{} deletes offsets {gap:?} of {} from its disk, but no remote segment has these records",
-                model.name(at.host),
-                at.log.id
-            );
-            findings.anomaly(anomaly(AnomalyKind::NotUploaded, at.index, gap, summary));
+            let problem = TieredViolation::DeletedBeforeUpload {
+                host: model.name(at.host),
+                gap: gap.clone(),
+                log: at.log.id.clone(),
+            };
+            findings.anomaly(anomaly(AnomalyKind::NotUploaded, at.index, gap, problem));
         }
     }
 }
@@ -209,14 +255,14 @@ impl Check for ReadsMatch {
         let wrong = reported.max(offsets.start).max(at.log.start)..offsets.end;
         if !wrong.is_empty() {
             self.reported.insert((at.index, divergence), wrong.end);
-            let summary = format!(
-                "{} serves offsets {wrong:?} of {} from a remote segment that has other records there than the log",
-                model.name(at.host),
-                at.log.id
-            );
+            let problem = TieredViolation::WrongRemoteRead {
+                host: model.name(at.host),
+                offsets: wrong.clone(),
+                log: at.log.id.clone(),
+            };
             let replaced = (wrong.end.min(at.log.committed.end()) - wrong.start).max(1).unsigned_abs();
             findings
-                .anomaly(anomaly(AnomalyKind::Misread, at.index, wrong, summary).with_record_count(replaced));
+                .anomaly(anomaly(AnomalyKind::Misread, at.index, wrong, problem).with_record_count(replaced));
         }
     }
 }
@@ -231,8 +277,8 @@ pub struct UploadsStable {
 }
 
 impl UploadsStable {
-    /// Describes why a segment needs no upload, if that is so.
-    fn repetition(&self, at: &Place<'_>, offsets: &Range<Offset>, model: &Model) -> Option<String> {
+    /// Returns why a segment needs no upload, if that is so.
+    fn repetition(&self, at: &Place<'_>, offsets: &Range<Offset>, model: &Model) -> Option<TieredViolation> {
         let end = *self.known_ends.get(&(at.index, at.host))?;
         let is_repeated = offsets.end <= end
             && at.is_known_from(offsets.start, model)
@@ -240,7 +286,7 @@ impl UploadsStable {
         if !is_repeated {
             return None;
         }
-        Some(format!("expected it to continue after the remote segments, at offset {end}"))
+        Some(TieredViolation::UploadRepeated { end })
     }
 }
 
@@ -267,9 +313,11 @@ impl Check for UploadsStable {
             at.wrong_upload(segment, model).or_else(|| self.repetition(&at, &segment.offsets, model))
         {
             let offsets = &segment.offsets;
-            let summary =
-                format!("{} uploads offsets {offsets:?} of {}, {problem}", model.name(at.host), at.log.id);
-            findings.report_offsets(event, model, step.log, summary, offsets.clone());
+            let problem = Problem::by(
+                format!("{} uploads offsets {offsets:?} of {},", model.name(at.host), at.log.id),
+                problem,
+            );
+            findings.report_offsets(event, model, step.log, problem, offsets.clone());
         }
     }
 }
@@ -293,11 +341,12 @@ impl Check for RemoteDeletionLegal {
         }
         findings.count_comparison(1);
         for gap in log.not_uploaded(&log.committed, agreeing(segment, &log.committed)) {
-            let summary = format!(
-                "the remote copy of offsets {gap:?} of {} is deleted, but the log start offset is {}",
-                log.id, log.start
-            );
-            findings.anomaly(anomaly(AnomalyKind::Removed, index, gap, summary));
+            let problem = TieredViolation::RemoteDeletionEarly {
+                gap: gap.clone(),
+                log: log.id.clone(),
+                log_start: log.start,
+            };
+            findings.anomaly(anomaly(AnomalyKind::Removed, index, gap, problem));
         }
     }
 }
@@ -335,17 +384,23 @@ impl Check for StateMatches {
         findings.count_comparison((epochs.len() + producers.len()) as u64);
         let mut lasts = at.log.batches(chain, offsets.clone()).map(|batch| batch.end().min(offsets.end) - 1);
         let wrong_epoch = lasts.find(|offset| loaded(*offset) != chain.epoch_at(*offset));
-        let missing = wrong_epoch
-            .map(|offset| ("leader epoch", offset))
-            .or_else(|| Some(("producer state", unknown_batch(&at, offsets.clone(), producers, model)?)));
-        if let Some((what, offset)) = missing {
-            let summary = format!(
-                "{} starts {} from remote state at offset {}, without the {what} of offset {offset}",
-                model.name(at.host),
-                at.log.id,
-                offsets.end
-            );
-            findings.report_offsets(event, model, step.log, summary, offset..offset + 1);
+        if let Some(offset) = wrong_epoch.or_else(|| unknown_batch(&at, offsets.clone(), producers, model)) {
+            let problem = if wrong_epoch.is_some() {
+                TieredViolation::LeaderEpochMissing {
+                    host: model.name(at.host),
+                    log: at.log.id.clone(),
+                    start: offsets.end,
+                    offset,
+                }
+            } else {
+                TieredViolation::ProducerStateMissing {
+                    host: model.name(at.host),
+                    log: at.log.id.clone(),
+                    start: offsets.end,
+                    offset,
+                }
+            };
+            findings.report_offsets(event, model, step.log, problem, offset..offset + 1);
         }
     }
 }

@@ -148,13 +148,13 @@ impl Symptom {
         CHECKS.iter().any(|row| row.name == self.check && row.kind == kind)
     }
 
-    /// Explained anomalies are compared by their causes, and violations by their rules.
+    /// Explained anomalies are compared by their causes, and violations by the kinds of their problems.
     fn is_similar_to(&self, other: &Symptom) -> bool {
         use SymptomKind::{Explained, Violated};
         self.check == other.check
             && match (&self.seen, &other.seen) {
                 (Explained(a), Explained(b)) => a.anomaly == b.anomaly && a.cause.is_similar_to(&b.cause),
-                (Violated(a), Violated(b)) => a.rule == b.rule,
+                (Violated(a), Violated(b)) => a.problem.is_same_kind(&b.problem),
                 _ => false,
             }
     }

@@ -1,14 +1,32 @@
 //! `offsets-consistent` (H-4, P-14): all clients see the same record at an offset, at all times.
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::DenseMap;
 use state::{LogModel, Model, ModelStep, PartitionKey, SUMMARISED};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum OffsetsViolation {
+    #[error(
+        "clients saw two different records at offset {offset} of {partition}: record {first_record} of \
+         producer {first_producer} and record {second_record} of producer {second_producer}"
+    )]
+    DifferentRecords {
+        offset: Offset,
+        partition: TopicPartition,
+        first_record: u64,
+        first_producer: u32,
+        second_record: u64,
+        second_producer: u32,
+    },
+}
 
 /// Checks that every `acks=all` acknowledgement and every delivery of an offset refers to the same record.
 /// Source: H-4, P-14, Jepsen's `inconsistent-offsets`.
@@ -53,13 +71,14 @@ impl Check for OffsetsConsistent {
             if old == value {
                 continue;
             }
-            let summary = format!(
-                "clients saw two different records at offset {offset} of {partition}: record {} of producer {} and record {} of producer {}",
-                old.n(),
-                old.producer(),
-                value.n(),
-                value.producer()
-            );
+            let problem = OffsetsViolation::DifferentRecords {
+                offset,
+                partition: partition.clone(),
+                first_record: old.n(),
+                first_producer: old.producer(),
+                second_record: value.n(),
+                second_producer: value.producer(),
+            };
             let branch = log.map(|log| Subject::Branch(log).at(offset));
             // A leader that treats a new batch as a retry acknowledges it at the offset of an older batch of
             // the same producer id.
@@ -69,7 +88,7 @@ impl Check for OffsetsConsistent {
                 None
             };
             let anomaly =
-                Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), summary);
+                Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), problem);
             findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
         }
     }

@@ -12,9 +12,41 @@ use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogModel, Model, ModelStep, PartitionKey};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ReadViolation {
+    #[error("a consumer skipped offset {first} of {partition} and continued at offset {next}")]
+    Skipped { first: Offset, partition: TopicPartition, next: Offset },
+    #[error("a consumer received offset {offset} of {partition}, expected offset {next} or higher")]
+    ReadAgain { offset: Offset, partition: TopicPartition, next: Offset },
+    #[error(
+        "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position \
+         {position} was in range"
+    )]
+    ResetInRange { partition: TopicPartition, offset: Offset, position: Offset },
+    #[error(
+        "{host} read {partition} up to offset {last}, but only offsets below {max_high_watermark} were ever \
+         committed"
+    )]
+    ReadUncommitted { host: String, partition: TopicPartition, last: Offset, max_high_watermark: Offset },
+    #[error(
+        "{host} received end offset {end} for {partition}, but only offsets below {highest} were ever \
+         committed"
+    )]
+    EndOffsetUncommitted { host: String, end: Offset, partition: TopicPartition, highest: Offset },
+    #[error(
+        "{host} received end offset {end} for {partition}, expected at least {seen}, which it had seen \
+         before"
+    )]
+    EndOffsetDecreased { host: String, end: Offset, partition: TopicPartition, seen: Offset },
+    #[error("{host} reset {partition} to offset {offset}, but ListOffsets returned {end}")]
+    ResetToOtherOffset { host: String, partition: TopicPartition, offset: Offset, end: Offset },
+}
 
 /// Checks that a consumer neither re-reads nor skips records. Source: H-3, Jepsen's `nonmonotonic-poll` and
 /// `poll-skip`; KIP-232.
@@ -41,6 +73,13 @@ struct Position {
     was_beyond_end: bool,
 }
 
+/// A move of a consumer's position other than by a poll.
+struct PositionChange<'a> {
+    partition: &'a TopicPartition,
+    offset: Offset,
+    reason: PositionReason,
+}
+
 /// Reports the committed records of `offsets` that a consumer's position has passed without delivering them.
 fn report_skipped(
     reader: HostId,
@@ -57,16 +96,13 @@ fn report_skipped(
     if offsets.start >= end {
         return;
     }
-    let summary = format!(
-        "a consumer skipped offset {first} of {} and continued at offset {}",
-        id.partition, offsets.end
-    );
+    let problem = ReadViolation::Skipped { first, partition: id.partition.clone(), next: offsets.end };
     // What was deleted later was there when the consumer passed it, so only the other scopes apply.
     let scopes = Scope::of_unread(log, first..end, is_read_committed)
         .into_iter()
         .filter(|scope| scope.subject != Subject::Log(log));
     findings.anomaly(
-        Anomaly::new(AnomalyKind::Skipped, scopes, summary)
+        Anomaly::new(AnomalyKind::Skipped, scopes, problem)
             .at(log, first..end)
             .counting_readable(is_read_committed)
             .since(since)
@@ -78,7 +114,8 @@ impl ReadsMonotonic {
     fn on_poll(
         &mut self,
         event: &TraceEvent,
-        (host, partition): (HostId, &TopicPartition),
+        host: HostId,
+        partition: &TopicPartition,
         records: &[(Offset, Value)],
         model: &Model,
         findings: &mut Findings,
@@ -94,10 +131,8 @@ impl ReadsMonotonic {
         for &(offset, _) in records {
             findings.count_comparison(1);
             if offset < next {
-                let summary = format!(
-                    "a consumer received offset {offset} of {partition}, expected offset {next} or higher"
-                );
-                findings.report_offsets(event, model, model.log_of(partition), summary, offset..offset + 1);
+                let problem = ReadViolation::ReadAgain { offset, partition: partition.clone(), next };
+                findings.report_offsets(event, model, model.log_of(partition), problem, offset..offset + 1);
             } else if offset > next
                 && let Some(log) = model.log_of(partition)
             {
@@ -112,12 +147,11 @@ impl ReadsMonotonic {
         &mut self,
         event: &TraceEvent,
         host: HostId,
-        partition: &TopicPartition,
-        offset: Offset,
-        reason: PositionReason,
+        change: PositionChange<'_>,
         model: &Model,
         findings: &mut Findings,
     ) {
+        let PositionChange { partition, offset, reason } = change;
         // A committed offset may have been read at any earlier time.
         let since = if reason == PositionReason::Committed { 0 } else { event.event };
         let was_beyond_end = reason == PositionReason::Committed
@@ -153,11 +187,10 @@ impl ReadsMonotonic {
             && !was_beyond_end
             && (log.start..=log.committed.end()).contains(&next)
         {
-            let summary = format!(
-                "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position {next} was in range"
-            );
+            let problem =
+                ReadViolation::ResetInRange { partition: partition.clone(), offset, position: next };
             let scopes = [Subject::Branch(index).at(next - 1), Subject::Remote(index).at(next)];
-            let anomaly = Anomaly::new(AnomalyKind::Rewind, scopes, summary);
+            let anomaly = Anomaly::new(AnomalyKind::Rewind, scopes, problem);
             findings
                 .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
         }
@@ -173,10 +206,11 @@ impl Check for ReadsMonotonic {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
-                self.on_poll(event, (host, partition), records, model, findings)
+                self.on_poll(event, host, partition, records, model, findings)
             }
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                self.on_position_change(event, host, partition, *offset, *reason, model, findings);
+                let change = PositionChange { partition, offset: *offset, reason: *reason };
+                self.on_position_change(event, host, change, model, findings);
             }
             // Stale metadata can also switch the consumer back to the deleted topic.
             EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
@@ -247,7 +281,8 @@ impl HighWatermarkVisible {
     fn on_poll(
         &mut self,
         event: &TraceEvent,
-        (host, log): (HostId, usize),
+        host: HostId,
+        log: usize,
         last: Offset,
         model: &Model,
         findings: &mut Findings,
@@ -264,10 +299,13 @@ impl HighWatermarkVisible {
         if last >= *max_high_watermark {
             let name = model.name(host);
             let partition = &id.partition;
-            let summary = format!(
-                "{name} read {partition} up to offset {last}, but only offsets below {max_high_watermark} were ever committed"
-            );
-            findings.report_offsets(event, model, Some(log), summary, *max_high_watermark..last + 1);
+            let problem = ReadViolation::ReadUncommitted {
+                host: name,
+                partition: partition.clone(),
+                last,
+                max_high_watermark: *max_high_watermark,
+            };
+            findings.report_offsets(event, model, Some(log), problem, *max_high_watermark..last + 1);
         }
     }
 
@@ -275,7 +313,8 @@ impl HighWatermarkVisible {
     fn end_offset(
         &mut self,
         event: &TraceEvent,
-        (host, log): (HostId, usize),
+        host: HostId,
+        log: usize,
         end: Offset,
         model: &Model,
     ) -> Option<Anomaly> {
@@ -285,15 +324,15 @@ impl HighWatermarkVisible {
         if *max_high_watermark < end && end <= model.deleted_topic_end(&id.partition) {
             return None;
         }
-        let known = self.seen(host, &id.partition, model);
-        let (seen, since) = known.end;
+        let view = self.seen(host, &id.partition, model);
+        let (seen, since) = view.end;
         if end >= seen {
-            known.end = (end, event.event);
-            known.has_restarted = false;
+            view.end = (end, event.event);
+            view.has_restarted = false;
             return None;
         }
         let mut anomaly = rewind(host, log, end..seen, seen, model).since(since);
-        if known.has_restarted {
+        if view.has_restarted {
             anomaly.scopes.push(Subject::Response(host).whole());
         }
         // The last stable offset returns to the start of a transaction whose marker was lost.
@@ -309,21 +348,22 @@ impl HighWatermarkVisible {
     fn on_truncation(
         &mut self,
         event: &TraceEvent,
-        (host, log): (HostId, usize),
+        host: HostId,
+        log: usize,
         end: Offset,
         model: &Model,
     ) -> Option<Anomaly> {
         let partition = &model.log(log).id.partition;
-        let known = self.seen(host, partition, model);
-        let position = known.position.replace(end);
-        let resume_offset = known.resume_offset.take();
-        let (seen, since) = known.end;
+        let view = self.seen(host, partition, model);
+        let position = view.position.replace(end);
+        let resume_offset = view.resume_offset.take();
+        let (seen, since) = view.end;
         let is_of_deleted_topic =
             resume_offset.is_some_and(|offset| offset <= model.deleted_topic_end(partition));
         if end >= seen || is_of_deleted_topic {
             return None;
         }
-        known.end = (end, event.event);
+        view.end = (end, event.event);
         let anomaly = rewind(
             host,
             log,
@@ -338,7 +378,8 @@ impl HighWatermarkVisible {
 /// Reports an end offset that no replica's high watermark has ever reached.
 fn check_end_is_committed(
     event: &TraceEvent,
-    (host, index): (HostId, usize),
+    host: HostId,
+    index: usize,
     end: Offset,
     model: &Model,
     findings: &mut Findings,
@@ -350,11 +391,13 @@ fn check_end_is_committed(
     let highest = current.fold(log.max_high_watermark.max(log.start), Offset::max);
     // A broker with stale metadata may respond for a deleted topic of the same name.
     if end > highest && !model.was_deleted(partition) {
-        let summary = format!(
-            "{} received end offset {end} for {partition}, but only offsets below {highest} were ever committed",
-            model.name(host)
-        );
-        findings.report_offsets(event, model, Some(index), summary, highest..end);
+        let problem = ReadViolation::EndOffsetUncommitted {
+            host: model.name(host),
+            end,
+            partition: partition.clone(),
+            highest,
+        };
+        findings.report_offsets(event, model, Some(index), problem, highest..end);
     }
 }
 
@@ -364,10 +407,8 @@ fn rewind(host: HostId, log: usize, offsets: Range<Offset>, seen: Offset, model:
     let name = model.name(host);
     let partition = &model.log(log).id.partition;
     let end = offsets.start;
-    let summary = format!(
-        "{name} received end offset {end} for {partition}, expected at least {seen}, which it had seen before"
-    );
-    Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], summary)
+    let problem = ReadViolation::EndOffsetDecreased { host: name, end, partition: partition.clone(), seen };
+    Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], problem)
         .at(log, end..seen)
         .seen_by(Observer::Consumer(host))
 }
@@ -385,27 +426,27 @@ impl Check for HighWatermarkVisible {
             | HistoryEvent::EndOffset { partition, .. }),
         ) = &event.data
         else {
-            let own = self.seen.iter_mut().filter(|((reader, _), _)| *reader == host);
-            for (_, seen) in own {
+            let views = self.seen.iter_mut().filter(|((reader, _), _)| *reader == host);
+            for (_, seen) in views {
                 seen.has_restarted = true;
             }
             return;
         };
-        let Some(at) = model.log_of(partition).map(|log| (host, log)) else { return };
+        let Some(log) = model.log_of(partition) else { return };
         let anomaly = match *data {
             HistoryEvent::Polled { ref records, .. } => {
                 if let Some((last, _)) = records.last() {
-                    self.on_poll(event, at, *last, model, findings);
+                    self.on_poll(event, host, log, *last, model, findings);
                 }
                 None
             }
             HistoryEvent::EndOffset { offset, .. } => {
                 self.seen(host, partition, model).reset_offset = Some(offset);
-                check_end_is_committed(event, at, offset, model, findings);
-                self.end_offset(event, at, offset, model)
+                check_end_is_committed(event, host, log, offset, model, findings);
+                self.end_offset(event, host, log, offset, model)
             }
             HistoryEvent::Positioned { offset, reason: PositionReason::TruncationDetected, .. } => {
-                self.on_truncation(event, at, offset, model)
+                self.on_truncation(event, host, log, offset, model)
             }
             HistoryEvent::Positioned { offset, reason, .. } => {
                 let seen = self.seen(host, partition, model);
@@ -413,11 +454,13 @@ impl Check for HighWatermarkVisible {
                     && end != offset
                     && matches!(reason, PositionReason::Start | PositionReason::Reset)
                 {
-                    let summary = format!(
-                        "{} reset {partition} to offset {offset}, but ListOffsets returned {end}",
-                        model.name(host)
-                    );
-                    findings.report(event, model, Some(at.1), summary);
+                    let problem = ReadViolation::ResetToOtherOffset {
+                        host: model.name(host),
+                        partition: partition.clone(),
+                        offset,
+                        end,
+                    };
+                    findings.report(event, model, Some(log), problem);
                 }
                 seen.position = Some(offset);
                 if reason == PositionReason::Committed {

@@ -2,16 +2,45 @@
 //! read.
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, Offset};
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::LedgerReader;
 use state::ranges::RangeSet;
 use state::{CheckerConfig, EndOfRun, HashChain, LogModel, Model, ModelStep, PartitionKey};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum TruncationViolation {
+    #[error(
+        "{partition} was truncated below offset {position}: {host} reset its position to offset {offset}, \
+         expected a seek to the divergence offset"
+    )]
+    ResetInsteadOfSeek { partition: TopicPartition, position: Offset, host: String, offset: Offset },
+    #[error(
+        "{partition} was truncated below offset {position}: {host} continued at offset {offset}, expected \
+         at most offset {highest}"
+    )]
+    SeekBeyondDivergence {
+        partition: TopicPartition,
+        position: Offset,
+        host: String,
+        offset: Offset,
+        highest: Offset,
+    },
+    #[error(
+        "{host} continued at offset {first} of {partition} without detecting that the records it read below \
+         offset {next} were truncated"
+    )]
+    Undetected { host: String, first: Offset, partition: TopicPartition, next: Offset },
+    #[error("group {group} did not read offset {offset} of {partition} again after its truncation")]
+    NotReadAgain { group: String, offset: Offset, partition: TopicPartition },
+}
 
 /// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
 /// record.
@@ -86,17 +115,22 @@ impl TruncationNoticed {
                 .all(|deleted| deleted.newest_epoch < log.takeover.started_epoch)
     }
 
-    /// Describes what is wrong if a consumer whose records were truncated moves to `offset` for this reason.
+    /// Returns what is wrong if a consumer whose records were truncated moves to `offset` for this reason.
     fn wrong_move(
         position: ReadPosition,
         offset: Offset,
         reason: PositionReason,
         log: &LogModel,
-    ) -> Option<String> {
+        host: HostId,
+        model: &Model,
+    ) -> Option<TruncationViolation> {
         match (reason, &log.forks[..]) {
-            (PositionReason::Reset, _) => Some(format!(
-                "reset its position to offset {offset}, expected a seek to the divergence offset"
-            )),
+            (PositionReason::Reset, _) => Some(TruncationViolation::ResetInsteadOfSeek {
+                partition: log.id.partition.clone(),
+                position: position.next,
+                host: model.name(host),
+                offset,
+            }),
             // Further forks and compaction can move the end offset that a leader returns for an epoch.
             (PositionReason::TruncationDetected, [fork]) if log.compacted.end == 0 => {
                 let diverged =
@@ -104,7 +138,13 @@ impl TruncationNoticed {
                 let ends = diverged.map(|chain| chain.epoch_end(fork.epoch));
                 let highest = ends.fold(fork.offsets.start.max(log.start), Offset::max);
                 if highest < offset && offset < position.next {
-                    Some(format!("continued at offset {offset}, expected at most offset {highest}"))
+                    Some(TruncationViolation::SeekBeyondDivergence {
+                        partition: log.id.partition.clone(),
+                        position: position.next,
+                        host: model.name(host),
+                        offset,
+                        highest,
+                    })
                 } else {
                     None
                 }
@@ -125,20 +165,18 @@ impl TruncationNoticed {
         let log = model.log(index);
         let name = model.name(host);
         let next = position.next;
-        let summary = format!(
-            "{name} continued at offset {first} of {} without detecting that the records it read below offset {next} were truncated",
-            log.id.partition
-        );
+        let problem =
+            TruncationViolation::Undetected { host: name, first, partition: log.id.partition.clone(), next };
         let fork = log.forks.iter().find(|fork| fork.contains_batch(next - 1, position.epoch));
         match fork {
             Some(fork) if log.committed.epoch_end(position.epoch) >= next => {
                 let unread = fork.offsets.start..next;
                 let records = log.committed.count_data_records(unread.start, next);
                 let anomaly =
-                    Anomaly::of_offsets(AnomalyKind::Unread, Subject::Branch, index, unread, summary);
+                    Anomaly::of_offsets(AnomalyKind::Unread, Subject::Branch, index, unread, problem);
                 anomaly.with_record_count(records).since(0)
             }
-            _ => Anomaly::new(AnomalyKind::Unread, [], summary).at(index, next..first + 1),
+            _ => Anomaly::new(AnomalyKind::Unread, [], problem).at(index, next..first + 1),
         }
     }
 }
@@ -180,14 +218,10 @@ impl Check for TruncationNoticed {
                 if let Some(position) = self.positions.remove(&(host, model.key_of(partition)))
                     && let Some(log) = model.log_of(partition)
                     && Self::must_seek(position, model.log(log), model)
-                    && let Some(problem) = Self::wrong_move(position, *offset, *reason, model.log(log))
+                    && let Some(problem) =
+                        Self::wrong_move(position, *offset, *reason, model.log(log), host, model)
                 {
-                    let summary = format!(
-                        "{partition} was truncated below offset {}: {} {problem}",
-                        position.next,
-                        model.name(host)
-                    );
-                    findings.report(event, model, Some(log), summary);
+                    findings.report(event, model, Some(log), problem);
                 }
                 return;
             }
@@ -230,11 +264,13 @@ impl Check for TruncationNoticed {
                 });
                 for offset in missed.map(|record| record.offset) {
                     let partition = &log.id.partition;
-                    let summary = format!(
-                        "group {group} did not read offset {offset} of {partition} again after its truncation"
-                    );
+                    let problem = TruncationViolation::NotReadAgain {
+                        group: group.clone(),
+                        offset,
+                        partition: partition.clone(),
+                    };
                     let anomaly =
-                        Anomaly::new(AnomalyKind::Unread, [Subject::Client(*member).whole()], summary);
+                        Anomaly::new(AnomalyKind::Unread, [Subject::Client(*member).whole()], problem);
                     findings.anomaly(anomaly.in_group(group).at(index, offset..offset + 1));
                 }
             }

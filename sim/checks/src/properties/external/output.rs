@@ -9,9 +9,17 @@ use plan::PlannedApplication;
 use reports::model::Comparison;
 use scenarios::model::OutputGuarantee;
 use state::{ComparedInput, ComparedTopics, ContributingEvent, EndOfRun, InputRecord, Model};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, ApplicationError};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum OutputViolation {
+    #[error("the application first drops or repeats a record")]
+    DroppedOrRepeated,
+}
 
 /// Compares the output of a command with its input. Where that is not possible, as with `serve`, it reports what the
 /// requests show: a refused write that is never sent again, a commit that passes over the input of an aborted
@@ -84,9 +92,9 @@ impl Check for ApplicationOutput {
 
 impl Collector<'_> {
     fn add(&mut self, topic: &str, error: ApplicationError, period: Range<Instant>) -> &mut Harmed {
-        let known = self.harmed.iter().position(|known| known.topic == topic && known.error == error);
-        let index = known.unwrap_or(self.harmed.len());
-        if known.is_none() {
+        let existing = self.harmed.iter().position(|harmed| harmed.topic == topic && harmed.error == error);
+        let index = existing.unwrap_or(self.harmed.len());
+        if existing.is_none() {
             self.harmed.push(Harmed { topic: topic.to_owned(), error, periods: Vec::new(), example: None });
         }
         self.harmed[index].periods.push(period);
@@ -177,13 +185,13 @@ impl Harmed {
             PassedAbortedInput { .. } | ReportedButAborted => AnomalyKind::Uncommitted,
             GaveUp(_) => AnomalyKind::Failed,
         };
-        let summary = "the application first drops or repeats a record".to_owned();
+        let problem = OutputViolation::DroppedOrRepeated;
         let first = self.periods.iter().min_by_key(|period| period.start).cloned().unwrap_or(end.at..end.at);
         let faults = model.faults_during(&first);
         let firings = model.firings.0.iter().filter(|firing| faults.contains(&firing.id));
         let mut evidence: Vec<ContributingEvent> = firings.map(|firing| firing.start.clone()).collect();
-        evidence.push(ContributingEvent::at(end.event, first.start, summary.clone()));
-        let mut anomaly = Anomaly::new(kind, [], summary).in_topic(&self.topic).with_evidence(evidence);
+        evidence.push(ContributingEvent::at(end.event, first.start, problem.to_string()));
+        let mut anomaly = Anomaly::new(kind, [], problem).in_topic(&self.topic).with_evidence(evidence);
         anomaly.detail = self.faults(model);
         anomaly.with_record_count(self.periods.len() as u64).caused_by(self.error)
     }

@@ -3,14 +3,44 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use reports::render::counted;
 use state::ranges::RangeSet;
 use state::{EndOfRun, EvidenceStep, GroupProgress, LogModel, Model};
+use thiserror::Error;
 
 use super::describe;
 use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
 use crate::{Findings, Violation};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ExternalReadViolation {
+    #[error("{}: expected in a Fetch response to client {client}, but skipped", describe(partition, offsets))]
+    SkippedInResponse { client: String, partition: TopicPartition, offsets: Range<Offset> },
+    #[error(
+        "{}: delivered to client {client}, but their transaction was aborted",
+        describe(partition, offsets)
+    )]
+    AbortedRead { client: String, partition: TopicPartition, offsets: Range<Offset> },
+    #[error(
+        "group {group} committed offset {committed}, but never fetched these records: {}",
+        describe(partition, offsets)
+    )]
+    NeverFetched { group: String, committed: Offset, partition: TopicPartition, offsets: Range<Offset> },
+    #[error(
+        "group {group} committed offset {committed}, but never processed {}: {}",
+        counted(*count, "record"),
+        describe(partition, offsets)
+    )]
+    NeverProcessed {
+        group: String,
+        committed: Offset,
+        count: u64,
+        partition: TopicPartition,
+        offsets: Range<Offset>,
+    },
+}
 
 /// Reports records that a Fetch response has moved a client past without delivering them. Source: H-3.
 pub fn gaps_in_responses(_: &EndOfRun, model: &Model, findings: &mut Findings) {
@@ -19,13 +49,15 @@ pub fn gaps_in_responses(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (from, to) in reads.passed.ranges().flat_map(|range| reads.delivered.gaps(range.start, range.end))
         {
             if model.log(log).first_readable(from, to, is_read_committed).is_some() {
-                let place = describe(&model.log(log).id.partition, &(from..to));
-                let summary =
-                    format!("{place}: expected in a Fetch response to client {client}, but skipped");
+                let problem = ExternalReadViolation::SkippedInResponse {
+                    client: client.to_string(),
+                    partition: model.log(log).id.partition.clone(),
+                    offsets: from..to,
+                };
                 let anomaly = Anomaly::new(
                     AnomalyKind::Skipped,
                     Scope::of_unread(log, from..to, is_read_committed),
-                    summary,
+                    problem,
                 );
                 findings.anomaly(anomaly.at(log, from..to).counting_readable(is_read_committed).since(0));
             } else if is_read_committed {
@@ -53,8 +85,11 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         let aborted = model.log(log).aborted_ranges(0, delivered.end());
         findings.evaluations += aborted.len() as u64;
         for (from, to) in aborted.into_iter().flat_map(|(from, to)| delivered.overlaps(from, to)) {
-            let place = describe(&model.log(log).id.partition, &(from..to));
-            let summary = format!("{place}: delivered to client {client}, but their transaction was aborted");
+            let problem = ExternalReadViolation::AbortedRead {
+                client: client.to_string(),
+                partition: model.log(log).id.partition.clone(),
+                offsets: from..to,
+            };
             let scopes = if is_read_committed {
                 [Subject::Transactions(log), Subject::Branch(log)]
                     .map(|subject| subject.over(from..to))
@@ -62,7 +97,7 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
             } else {
                 vec![Subject::Client(reads.host).whole()]
             };
-            let anomaly = Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to);
+            let anomaly = Anomaly::new(AnomalyKind::AbortedRead, scopes, problem).at(log, from..to);
             findings.anomaly(anomaly.with_record_count((to - from) as u64).since(0));
         }
     }
@@ -155,20 +190,21 @@ struct GroupInLog<'a> {
 }
 
 impl GroupInLog<'_> {
-    fn summary(&self, problem: &str, offsets: &Range<Offset>) -> String {
-        let place = describe(&self.model.log(self.log).id.partition, offsets);
-        format!("group {} committed offset {}, but {problem}: {place}", self.id, self.committed)
-    }
-
     fn report_unfetched(&self, offsets: Range<Offset>, findings: &mut Findings) {
         let first_kept = self.model.log(self.log).start.clamp(offsets.start, offsets.end);
         let deleted = offsets.start..first_kept;
         let kept = first_kept..offsets.end;
         let anomaly = |kind, offsets: &Range<Offset>| {
-            let own = Subject::Reads(self.log, ReaderClass::Group(self.id.clone()));
-            let scopes = [Subject::Log(self.log), Subject::Branch(self.log), own]
+            let group_reads = Subject::Reads(self.log, ReaderClass::Group(self.id.clone()));
+            let scopes = [Subject::Log(self.log), Subject::Branch(self.log), group_reads]
                 .map(|subject| subject.over(offsets.clone()));
-            let anomaly = Anomaly::new(kind, scopes, self.summary("never fetched these records", offsets));
+            let problem = ExternalReadViolation::NeverFetched {
+                group: self.id.to_string(),
+                committed: self.committed,
+                partition: self.model.log(self.log).id.partition.clone(),
+                offsets: offsets.clone(),
+            };
+            let anomaly = Anomaly::new(kind, scopes, problem);
             Anomaly { is_passed: true, ..anomaly.at(self.log, offsets.clone()).in_group(self.id).since(0) }
         };
         if !deleted.is_empty() {
@@ -193,9 +229,14 @@ impl GroupInLog<'_> {
             return;
         };
         let count = log.readable_between(first, offsets.end, self.is_read_committed);
-        let summary =
-            self.summary(&format!("never processed {}", counted(count, "record")), &(first..offsets.end));
-        let mut violation = Violation::detected_at_end(end, self.model, Some(self.log), summary);
+        let problem = ExternalReadViolation::NeverProcessed {
+            group: self.id.to_string(),
+            committed: self.committed,
+            count,
+            partition: self.model.log(self.log).id.partition.clone(),
+            offsets: first..offsets.end,
+        };
+        let mut violation = Violation::detected_at_end(end, self.model, Some(self.log), problem);
         let commit = self.progress.committed.iter().map(|(_, commit)| commit);
         violation.steps.extend(
             commit.map(|step| EvidenceStep::new(step.event, step.at, None, step.description.clone())),

@@ -1,42 +1,124 @@
 //! Reports the records of external producers that are lost, duplicated, reordered or never written.
 
+use std::fmt;
+use std::ops::Range;
+
 use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
 use plan::history::Acks;
 use reports::render::counted;
 use scenarios::model::OutputGuarantee;
 use state::{Affected, ContributingEvent, EndOfRun, Model, UnwrittenSends};
+use thiserror::Error;
 
 use super::describe;
 use crate::anomaly::{Anomaly, AnomalyKind, ApplicationError, Scope, Subject};
 use crate::{Findings, Violation};
 
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ExternalWriteViolation {
+    #[error(
+        "topic {topic}: producer {producer} reports {} as sent, but they were aborted",
+        counted(*count, "record")
+    )]
+    ReportedButAborted { topic: String, producer: String, count: u64 },
+    #[error("topic {topic}: producer {producer} reports {} as failed", counted(*count, "record"))]
+    ReportedAsFailed { topic: String, producer: String, count: u64 },
+    #[error(
+        "topic {topic}: producer {producer} reports {} as sent, but no broker has acknowledged them",
+        counted(*count, "record")
+    )]
+    ReportedButUnacknowledged { topic: String, producer: String, count: u64 },
+    #[error("{records} acknowledged, but not in the leader's log")]
+    Lost { records: ClientRecords },
+    #[error(
+        "{records} acknowledged, but not in the leader's log: the client reused sequence number {sequence} \
+         of another record, so the broker took the batch for a retry"
+    )]
+    LostAsRetry { records: ClientRecords, sequence: i32 },
+    #[error("{records} also at a lower offset{}", origin(*is_by_client))]
+    Duplicated { records: ClientRecords, is_by_client: bool },
+    #[error("{records} after records that were sent later{}", origin(*is_by_client))]
+    Reordered { records: ClientRecords, is_by_client: bool },
+    #[error(
+        "{} for {topic} failed and had no successful retry; the first is of {host}, with {error}",
+        counted(*count, "record")
+    )]
+    SendsFailed { count: u64, topic: String, host: String, error: String },
+}
+
+/// Records of one client in one partition.
+#[derive(Debug)]
+struct ClientRecords {
+    partition: TopicPartition,
+    offsets: Option<Range<Offset>>,
+    count: u64,
+    client: String,
+}
+
+impl ClientRecords {
+    fn of(affected: &Affected) -> ClientRecords {
+        ClientRecords {
+            partition: affected.producer.partition.clone(),
+            offsets: affected.offsets(),
+            count: affected.count(),
+            client: affected.producer.client.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for ClientRecords {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ClientRecords { partition, offsets, count, client } = self;
+        let place = offsets.as_ref().map_or(partition.to_string(), |offsets| describe(partition, offsets));
+        write!(formatter, "{place}: {} of client {client}", counted(*count, "record"))
+    }
+}
+
+/// Returns the end of a message about records whose order only the application's reports show.
+fn origin(is_by_client: bool) -> &'static str {
+    if is_by_client { ", as the application reports; the brokers received them in this order" } else { "" }
+}
+
 /// Returns an anomaly of records whose cause, if there is one, lies with their producer.
-fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
+fn anomaly(kind: AnomalyKind, affected: &Affected, problem: ExternalWriteViolation) -> Anomaly {
     let producer = &affected.producer;
     let offsets = affected.offsets();
-    let place =
-        offsets.as_ref().map_or(producer.partition.to_string(), |at| describe(&producer.partition, at));
-    let summary =
-        format!("{place}: {} of client {} {problem}", counted(affected.count(), "record"), producer.client);
     let scope = Subject::Records(Some(producer.partition.clone())).over(producer.values(&affected.records));
-    let anomaly = Anomaly::new(kind, [scope], summary).reported_under(producer.partition.clone());
+    let anomaly = Anomaly::new(kind, [scope], problem).reported_under(producer.partition.clone());
     let log = affected.location.map(|(log, _)| log);
     Anomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
 }
 
 /// Returns an anomaly of the entry of `ReportedSends::unwritten` at this index.
-fn of_reports(kind: AnomalyKind, (index, sends): (usize, &UnwrittenSends), problem: &str) -> Anomaly {
+fn of_reports(kind: AnomalyKind, index: usize, sends: &UnwrittenSends) -> Anomaly {
     let producer = &sends.first.producer;
     let topic = &sends.first.topic;
-    let count = counted(sends.count, "record");
-    let summary = format!("topic {topic}: producer {producer} reports {count} as {problem}");
+    let problem = match kind {
+        AnomalyKind::Uncommitted => ExternalWriteViolation::ReportedButAborted {
+            topic: topic.to_string(),
+            producer: producer.to_string(),
+            count: sends.count,
+        },
+        AnomalyKind::Failed => ExternalWriteViolation::ReportedAsFailed {
+            topic: topic.to_string(),
+            producer: producer.to_string(),
+            count: sends.count,
+        },
+        _ => ExternalWriteViolation::ReportedButUnacknowledged {
+            topic: topic.to_string(),
+            producer: producer.to_string(),
+            count: sends.count,
+        },
+    };
     let result = if kind == AnomalyKind::Failed { "failed" } else { "lost" };
     let first = ContributingEvent::at(
         sends.seen.0,
         sends.seen.1,
         format!("{producer} reports the first {result} record"),
     );
-    let anomaly = Anomaly::new(kind, [Scope::of_reported_sends(topic, index)], summary);
+    let anomaly = Anomaly::new(kind, [Scope::of_reported_sends(topic, index)], problem);
     anomaly.in_topic(topic).with_record_count(sends.count).with_evidence([first])
 }
 
@@ -56,13 +138,12 @@ pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     findings.skip(writes.undecided, "records with acks=0 may still be in flight");
     for lost in &writes.lost {
         let (event, at) = lost.seen;
-        let mut problem = "acknowledged, but not in the leader's log".to_owned();
-        if let Some(sequence) = lost.reused_sequence {
-            problem += &format!(
-                ": the client reused sequence number {sequence} of another record, so the broker took the batch for a retry"
-            );
-        }
-        let mut anomaly = anomaly(AnomalyKind::Lost, lost, &problem).since(event);
+        let records = ClientRecords::of(lost);
+        let problem = match lost.reused_sequence {
+            None => ExternalWriteViolation::Lost { records },
+            Some(sequence) => ExternalWriteViolation::LostAsRetry { records, sequence },
+        };
+        let mut anomaly = anomaly(AnomalyKind::Lost, lost, problem).since(event);
         if lost.producer.acks == Acks::All {
             anomaly.scopes = scopes_in_log(lost, model);
         }
@@ -77,17 +158,16 @@ pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     let unwritten = writes.reported.unwritten.iter().enumerate();
     for (index, sends) in unwritten.filter(|(_, sends)| sends.first.error.is_none()) {
         if sends.is_aborted {
-            let aborted = of_reports(AnomalyKind::Uncommitted, (index, sends), "sent, but they were aborted");
+            let aborted = of_reports(AnomalyKind::Uncommitted, index, sends);
             findings.anomaly(aborted.caused_by(ApplicationError::ReportedButAborted));
             continue;
         }
-        let anomaly =
-            of_reports(AnomalyKind::Lost, (index, sends), "sent, but no broker has acknowledged them");
+        let anomaly = of_reports(AnomalyKind::Lost, index, sends);
         match sends.acks {
             Some(_) => findings.anomaly(anomaly),
             None => findings
                 .unverified
-                .push(anomaly.summary + " or any other; check the keys and values in the reports"),
+                .push(format!("{} or any other; check the keys and values in the reports", anomaly.problem)),
         }
     }
 }
@@ -100,13 +180,12 @@ pub fn duplicated(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         plan.applications.iter().any(|table| table.guarantee == OutputGuarantee::ExactlyOnce);
     let mut all = model.external().writes.duplicated.clone();
     all.retain(|copies| is_exactly_once || !plan.is_command_output(&copies.producer.partition.topic));
-    report(AnomalyKind::Duplicate, &all, "also at a lower offset", model, findings);
+    report(AnomalyKind::Duplicate, &all, model, findings);
 }
 
 /// Reports records that are in the log after records that their producer sent later. Source: H-5.
 pub fn reordered(_: &EndOfRun, model: &Model, findings: &mut Findings) {
-    let problem = "after records that were sent later";
-    report(AnomalyKind::Reordered, &model.external().writes.reordered, problem, model, findings);
+    report(AnomalyKind::Reordered, &model.external().writes.reordered, model, findings);
 }
 
 /// Reports the sends that an application reports as failed. Also reports, for each topic, the records that an
@@ -117,8 +196,10 @@ pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
     let reported = &model.external().writes.reported;
     findings.evaluations += sends.count() + reported.count();
     findings.examined += sends.count() + reported.count();
-    for failed in reported.unwritten.iter().enumerate().filter(|(_, sends)| sends.first.error.is_some()) {
-        findings.anomaly(of_reports(AnomalyKind::Failed, failed, "failed"));
+    for (index, sends) in
+        reported.unwritten.iter().enumerate().filter(|(_, sends)| sends.first.error.is_some())
+    {
+        findings.anomaly(of_reports(AnomalyKind::Failed, index, sends));
     }
     let mut by_topic = VecMap::new();
     for (record, failure) in sends.failed() {
@@ -130,26 +211,29 @@ pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
     }
     for (topic, (count, first)) in by_topic {
         let name = first.host.map_or("an application".to_owned(), |host| model.name(host));
-        let summary = format!(
-            "{} for {topic} failed and had no successful retry; the first is of {name}, with {}",
-            counted(count, "record"),
-            first.error
-        );
-        let violation = Violation::detected_at_end(end, model, None, summary);
+        let problem = ExternalWriteViolation::SendsFailed {
+            count,
+            topic: topic.to_owned(),
+            host: name,
+            error: first.error.clone(),
+        };
+        let violation = Violation::detected_at_end(end, model, None, problem);
         let violation = Violation { event: first.event, at: first.at, host: first.host, ..violation };
         findings.violation_with_count(count, violation);
     }
 }
 
-fn report(kind: AnomalyKind, all: &[Affected], problem: &str, model: &Model, findings: &mut Findings) {
+fn report(kind: AnomalyKind, all: &[Affected], model: &Model, findings: &mut Findings) {
     findings.evaluations += model.external().writes.appended;
     findings.examined += model.external().writes.appended;
     for affected in all {
-        let origin = if affected.is_by_client {
-            ", as the application reports; the brokers received them in this order"
+        let records = ClientRecords::of(affected);
+        let is_by_client = affected.is_by_client;
+        let problem = if kind == AnomalyKind::Duplicate {
+            ExternalWriteViolation::Duplicated { records, is_by_client }
         } else {
-            ""
+            ExternalWriteViolation::Reordered { records, is_by_client }
         };
-        findings.anomaly(anomaly(kind, affected, &format!("{problem}{origin}")).since(0));
+        findings.anomaly(anomaly(kind, affected, problem).since(0));
     }
 }

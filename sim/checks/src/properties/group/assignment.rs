@@ -14,11 +14,39 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use super::Epochs;
 use super::restarts::GroupRestarts;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum AssignmentViolation {
+    #[error("{partition} is assigned to both {member} and {other}")]
+    AssignedTwice { partition: TopicPartition, member: String, other: String },
+    #[error("static member {member} appears {occurrences} times in the assignment")]
+    StaticMemberTwice { member: String, occurrences: usize },
+    #[error(
+        "group {group}: generation {generation} was committed after generation {previous}, expected a \
+         higher one"
+    )]
+    GenerationNotHigher { group: String, generation: i32, previous: i32 },
+    #[error("member {member} has epoch {epoch}, which is above the group epoch")]
+    MemberAheadOfGroup { member: String, epoch: i32 },
+    #[error("the epoch of member {member} decreased from {before} to {epoch}")]
+    MemberEpochDecreased { member: String, before: i32, epoch: i32 },
+    #[error("the group epoch decreased from {before} to {group_epoch}")]
+    GroupEpochDecreased { before: i32, group_epoch: i32 },
+    #[error("group {group}: {log} is owned by both {other} and {member}")]
+    OwnedTwice { group: String, log: LogId, other: String, member: String },
+    #[error(
+        "group {group}, generation {generation}: {member} is assigned {partition}, but no member subscribes \
+         to that topic"
+    )]
+    NotSubscribed { group: String, generation: i32, member: String, partition: TopicPartition },
+}
 
 /// Checks that in a committed assignment no partition has two owners and no static member appears twice, and
 /// that its generation is higher than the group's last committed one, across coordinator changes. Source:
@@ -123,8 +151,8 @@ fn covers_topic_once(owned: &[(i32, usize)]) -> bool {
     owned.iter().all(|(number, _)| is_new(*number))
 }
 
-/// Returns a description of a partition that is assigned to two members, if there is one.
-fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
+/// Returns a partition that is assigned to two members, if there is one.
+fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<AssignmentViolation> {
     // By topic: the partition numbers, each with the index of its member.
     let mut owned: VecMap<&str, Vec<(i32, usize)>> = VecMap::new();
     for (slot, (_, assigned)) in assignment.iter().enumerate() {
@@ -139,17 +167,21 @@ fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Opt
         let (number, left) = twice[0];
         let (_, right) = twice[1];
         let partition = TopicPartition::new(topic, number);
-        Some(format!("{partition} is assigned to both {} and {}", assignment[left].0, assignment[right].0))
+        Some(AssignmentViolation::AssignedTwice {
+            partition,
+            member: assignment[left].0.to_string(),
+            other: assignment[right].0.to_string(),
+        })
     })
 }
 
-/// Returns a description of a static member that appears twice. Its `member.id` starts with its
+/// Returns a static member that appears twice. Its `member.id` starts with its
 /// `group.instance.id`, which is the client's name.
 fn duplicate_static_member(
     group: &str,
     assignment: &[(Arc<str>, Vec<TopicPartition>)],
     model: &Model,
-) -> Option<String> {
+) -> Option<AssignmentViolation> {
     let group = model.config().groups.get(group).filter(|group| group.is_static)?;
     // The name of a stream instance is also a prefix of the names of its threads.
     let owner = |member: &str| {
@@ -165,7 +197,7 @@ fn duplicate_static_member(
             return None;
         }
 
-        Some(format!("static member {} appears {occurrences} times in the assignment", model.name(*host)))
+        Some(AssignmentViolation::StaticMemberTwice { member: model.name(*host), occurrences })
     })
 }
 
@@ -181,8 +213,9 @@ impl Check for GroupOwners {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if step.fork.is_some() {
             // The offsets that keep a group from being deleted may be gone.
-            let own = self.generations.iter_mut().filter(|(group, _)| model.offsets_log(group) == step.log);
-            for (_, last) in own {
+            let generations =
+                self.generations.iter_mut().filter(|(group, _)| model.offsets_log(group) == step.log);
+            for (_, last) in generations {
                 last.offsets.clear();
             }
         }
@@ -214,22 +247,26 @@ impl Check for GroupOwners {
             findings.anomaly(membership_rewind(
                 group,
                 reported,
-                format!("group {group}: generation {generation} was committed after generation {last}, expected a higher one"),
+                AssignmentViolation::GenerationNotHigher {
+                    group: group.to_string(),
+                    generation: *generation,
+                    previous: last,
+                },
             ));
         }
         if let Some(problem) =
             find_double_assignment(assignment).or_else(|| duplicate_static_member(group, assignment, model))
         {
-            let summary = format!("group {group}, generation {generation}: {problem}");
-            findings.report_in_group(event, model, None, summary, group);
+            let problem = Problem::about(format!("group {group}, generation {generation}"), problem);
+            findings.report_in_group(event, model, None, problem, group);
         }
     }
 }
 
 /// Returns the anomaly of a group whose coordinator contradicts the membership that was reported at an
 /// earlier event.
-pub(super) fn membership_rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomaly {
-    Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], summary)
+pub(super) fn membership_rewind(group: &Arc<str>, reported: u64, problem: impl Into<Problem>) -> Anomaly {
+    Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], problem)
         .in_group(group)
 }
 
@@ -248,14 +285,18 @@ pub struct GroupEpochs {
 
 /// Returns what is wrong with the epoch of a member whose previous epoch, if any, was `before`. A negative
 /// epoch means that a static member has left temporarily.
-fn check_member_epoch(member: &MemberSnapshot, before: Option<i32>, group_epoch: i32) -> Option<String> {
+fn check_member_epoch(
+    member: &MemberSnapshot,
+    before: Option<i32>,
+    group_epoch: i32,
+) -> Option<AssignmentViolation> {
     let id = &member.member;
     let epoch = member.epoch?;
     if epoch > group_epoch {
-        return Some(format!("member {id} has epoch {epoch}, which is above the group epoch"));
+        return Some(AssignmentViolation::MemberAheadOfGroup { member: id.to_string(), epoch });
     }
     let before = before.filter(|before| epoch >= 0 && epoch < *before)?;
-    Some(format!("the epoch of member {id} decreased from {before} to {epoch}"))
+    Some(AssignmentViolation::MemberEpochDecreased { member: id.to_string(), before, epoch })
 }
 
 impl Check for GroupEpochs {
@@ -282,7 +323,8 @@ impl Check for GroupEpochs {
         let mut problems = Vec::new();
         let may_have_joined = *is_all && group_epoch > last;
         if group_epoch < last {
-            problems.push(format!("the group epoch decreased from {last} to {group_epoch}"));
+            problems
+                .push(AssignmentViolation::GroupEpochDecreased { before: *last, group_epoch: *group_epoch });
         }
         problems.extend(members.iter().filter_map(|member| {
             let is_new = may_have_joined && member.epoch == Some(0);
@@ -303,7 +345,7 @@ impl Check for GroupEpochs {
             findings.anomaly(membership_rewind(
                 group,
                 reported,
-                format!("group {group}, epoch {group_epoch}: {problem}"),
+                Problem::about(format!("group {group}, epoch {group_epoch}"), problem),
             ));
         }
     }
@@ -371,9 +413,13 @@ impl Check for GroupSingleHolder {
             findings.count_comparison(member.partitions.len() as u64);
             for log in &member.partitions {
                 if let Some(other) = owners.claim(&member.member, key(log)) {
-                    let summary =
-                        format!("group {group}: {log} is owned by both {other} and {}", member.member);
-                    findings.report_in_group(event, model, model.log_of(&log.partition), summary, group);
+                    let problem = AssignmentViolation::OwnedTwice {
+                        group: group.to_string(),
+                        log: log.clone(),
+                        other: other.to_string(),
+                        member: member.member.to_string(),
+                    };
+                    findings.report_in_group(event, model, model.log_of(&log.partition), problem, group);
                 }
             }
         }
@@ -403,10 +449,13 @@ impl Check for GroupSubscribed {
         for (member, assigned) in assignment {
             findings.examined += assigned.len() as u64;
             if let Some(other) = assigned.iter().find(|partition| !spec.subscribes_to(&partition.topic)) {
-                let summary = format!(
-                    "group {group}, generation {generation}: {member} is assigned {other}, but no member subscribes to that topic"
-                );
-                findings.report_in_group(event, model, model.log_of(other), summary, group);
+                let problem = AssignmentViolation::NotSubscribed {
+                    group: group.to_string(),
+                    generation: *generation,
+                    member: member.to_string(),
+                    partition: other.clone(),
+                };
+                findings.report_in_group(event, model, model.log_of(other), problem, group);
             }
         }
     }

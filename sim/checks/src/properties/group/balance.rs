@@ -6,8 +6,19 @@ use broker::ids::TopicPartition;
 use broker::trace::Observation;
 use plan::trace::{EventData, TraceEvent};
 use state::{GroupSpec, Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum BalanceViolation {
+    #[error(
+        "{owner} is assigned {many} partitions and {taker} only {few}, although {taker} could take \
+         {partition}; expected a difference of at most 1"
+    )]
+    Unbalanced { owner: String, many: usize, taker: String, few: usize, partition: TopicPartition },
+}
 
 /// Checks that in a target assignment of the `uniform` assignor, no member has a partition that a member with
 /// at least two fewer could take. Source: KIP-848, `UniformAssignor`.
@@ -18,21 +29,25 @@ use crate::{Check, Findings, Interest};
 #[derive(Debug, Default)]
 pub struct GroupBalanced;
 
-/// Returns a description of a partition that could go to a member with at least two fewer.
-fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) -> Option<String> {
+/// Returns a partition that could go to a member with at least two fewer.
+fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) -> Option<BalanceViolation> {
     let most = assignment.iter().map(|(_, partitions)| partitions.len()).max()?;
     assignment.iter().filter(|(_, few)| few.len() + 1 < most).find_map(|(taker, few)| {
         let may_take = |partition: &&TopicPartition| {
-            group.all_subscribe_to(&partition.topic) || few.iter().any(|own| own.topic == partition.topic)
+            group.all_subscribe_to(&partition.topic)
+                || few.iter().any(|assigned| assigned.topic == partition.topic)
         };
         assignment.iter().filter(|(_, many)| few.len() + 1 < many.len()).find_map(|(owner, many)| {
             let partition = many.iter().find(may_take)?;
             let many = many.len();
             let few = few.len();
-            Some(format!(
-                "{owner} is assigned {many} partitions and {taker} only {few}, although {taker} could take \
-                 {partition}; expected a difference of at most 1"
-            ))
+            Some(BalanceViolation::Unbalanced {
+                owner: owner.to_string(),
+                many,
+                taker: taker.to_string(),
+                few,
+                partition: partition.clone(),
+            })
         })
     })
 }
@@ -54,8 +69,8 @@ impl Check for GroupBalanced {
         }
         findings.count_comparison(assignment.len() as u64);
         if let Some(problem) = imbalance(assignment, spec) {
-            let summary = format!("group {group}, epoch {group_epoch}: {problem}");
-            findings.report_in_group(event, model, None, summary, group);
+            let problem = Problem::about(format!("group {group}, epoch {group_epoch}"), problem);
+            findings.report_in_group(event, model, None, problem, group);
         }
     }
 }

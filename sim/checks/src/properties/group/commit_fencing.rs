@@ -7,10 +7,42 @@ use broker::ids::{LogId, TopicPartition};
 use broker::trace::{MemberSnapshot, Observation};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use super::Epochs;
 use super::assignment::membership_rewind;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum FencingViolation {
+    #[error(
+        "group {group}: an operator's reset of {partition} succeeded while {member} was a member, expected \
+         UNKNOWN_MEMBER_ID"
+    )]
+    ResetWithMembers { group: String, partition: TopicPartition, member: String },
+    #[error(
+        "group {group}: an offset commit for {partition} from {member} with epoch {epoch} was accepted, but \
+         it is not a member"
+    )]
+    NotAMember { group: String, partition: TopicPartition, member: String, epoch: i32 },
+    #[error(
+        "group {group}: an offset commit for {partition} from {member} with epoch {epoch} was accepted, but \
+         its current epoch is {current}"
+    )]
+    StaleEpoch { group: String, partition: TopicPartition, member: String, epoch: i32, current: i32 },
+    #[error(
+        "group {group}: an offset commit for {partition} from {member} with generation {generation} was \
+         accepted, but it is not from a member of the current generation {current}"
+    )]
+    NotInGeneration {
+        group: String,
+        partition: TopicPartition,
+        member: String,
+        generation: i32,
+        current: i32,
+    },
+}
 
 /// A group and a `member.id`.
 type GroupMember = (Arc<str>, Arc<str>);
@@ -55,11 +87,12 @@ impl CommitFencing {
         };
         let commits = model.commits(&(group.clone(), partition.clone()));
         if commits.iter().any(|commit| commit.event == moved.event && commit.acked_at.is_some()) {
-            let summary = format!(
-                "group {group}: an operator's reset of {partition} succeeded while {member} was a member, \
-                 expected UNKNOWN_MEMBER_ID"
-            );
-            findings.anomaly(membership_rewind(group, reported, summary).in_log(moved.log));
+            let problem = FencingViolation::ResetWithMembers {
+                group: group.to_string(),
+                partition: partition.clone(),
+                member: member.to_owned(),
+            };
+            findings.anomaly(membership_rewind(group, reported, problem).in_log(moved.log));
         }
     }
 
@@ -70,10 +103,10 @@ impl CommitFencing {
         is_all: bool,
         members: &[MemberSnapshot],
     ) {
-        let (last, known) = self.consumers.entry(group.clone()).or_default();
+        let (last, epochs) = self.consumers.entry(group.clone()).or_default();
         *last = group_epoch;
         if is_all {
-            known.clear();
+            epochs.clear();
             // Later epochs were lost with the log's tail and will be reused.
             let held = self.owned_since.iter_mut().filter(|((of, _), _)| of == group);
             for (_, held) in held {
@@ -91,8 +124,8 @@ impl CommitFencing {
                 .map(|log| (log.clone(), *before.get(&key(log)).unwrap_or(&now)))
                 .collect();
             match member.epoch {
-                Some(epoch) => _ = known.insert(member.member.clone(), epoch),
-                None => _ = known.remove(&member.member),
+                Some(epoch) => _ = epochs.insert(member.member.clone(), epoch),
+                None => _ = epochs.remove(&member.member),
             }
         }
     }
@@ -151,13 +184,23 @@ impl Check for CommitFencing {
                 held.any(|(log, since)| log.partition == *partition && *since <= generation)
             };
             if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch && !has_owned_since()) {
-                let is = epoch
-                    .map_or("it is not a member".to_owned(), |epoch| format!("its current epoch is {epoch}"));
-                let summary = format!(
-                    "group {group}: an offset commit for {partition} from {member} with epoch {generation} was accepted, but {is}"
-                );
+                let problem = match epoch {
+                    None => FencingViolation::NotAMember {
+                        group: group.to_string(),
+                        partition: partition.clone(),
+                        member: member.to_string(),
+                        epoch: generation,
+                    },
+                    Some(current) => FencingViolation::StaleEpoch {
+                        group: group.to_string(),
+                        partition: partition.clone(),
+                        member: member.to_string(),
+                        epoch: generation,
+                        current: *current,
+                    },
+                };
                 findings.anomaly(
-                    membership_rewind(group, self.reported[group], summary).in_log(model.log_of(partition)),
+                    membership_rewind(group, self.reported[group], problem).in_log(model.log_of(partition)),
                 );
             }
             return;
@@ -165,17 +208,20 @@ impl Check for CommitFencing {
         let Some((current, members)) = self.current.get(group) else { return };
         findings.evaluations += 1;
         // A static member rejoins with a new member id in the same generation.
-        let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static)
+        let may_be_new = model.config().groups.get(&**group).is_some_and(|spec| spec.is_static)
             || model.external().reads.static_groups.contains(group);
         let is_member =
             generation > *current || (generation == *current && (may_be_new || members.contains(member)));
         if !is_member {
-            let summary = format!(
-                "group {group}: an offset commit for {partition} from {member} with generation {generation} was accepted, but it is \
-                 not from a member of the current generation {current}"
-            );
+            let problem = FencingViolation::NotInGeneration {
+                group: group.to_string(),
+                partition: partition.clone(),
+                member: member.to_string(),
+                generation,
+                current: *current,
+            };
             findings.anomaly(
-                membership_rewind(group, self.reported[group], summary).in_log(model.log_of(partition)),
+                membership_rewind(group, self.reported[group], problem).in_log(model.log_of(partition)),
             );
         }
     }

@@ -13,9 +13,31 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::{Commit, GroupPartition, LogModel, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum CommitViolation {
+    #[error(
+        "group {group}, {partition}: OffsetCommit for offset {offset} succeeded, but no group coordinator \
+         stored it"
+    )]
+    NotStored { group: String, partition: TopicPartition, offset: Offset },
+    #[error("group {group}, {partition}: OffsetFetch returned {offset}, which was never committed")]
+    NeverCommitted { group: String, partition: TopicPartition, offset: Offset },
+    #[error("group {group}, {partition}: OffsetFetch returned no offset, but {committed} was committed")]
+    Missing { group: String, partition: TopicPartition, committed: Offset },
+    #[error("group {group}, {partition}: OffsetFetch returned {offset}, but {committed} was committed")]
+    Rewound { group: String, partition: TopicPartition, offset: Offset, committed: Offset },
+    #[error(
+        "group {group} committed offset {offset} for {partition}, but its members have read only up to \
+         offset {reached}"
+    )]
+    BeyondReads { group: String, offset: Offset, partition: TopicPartition, reached: Offset },
+}
 
 /// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted
 /// later: the offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen
@@ -28,12 +50,10 @@ pub struct CommittedOffsetsDurable;
 /// Reports an acknowledged commit that no coordinator has accepted.
 fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
     if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
-        let summary = format!(
-            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no group coordinator stored it",
-            key.0, key.1
-        );
+        let problem =
+            CommitViolation::NotStored { group: key.0.to_string(), partition: key.1.clone(), offset };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::OffsetMissing, [], summary)
+            Anomaly::new(AnomalyKind::OffsetMissing, [], problem)
                 .in_offsets_of(&key.0)
                 .in_log(model.log_of(&key.1)),
         );
@@ -51,29 +71,47 @@ fn check_fetched(
 ) {
     let (group, partition) = key;
     let commits = model.commits(key);
-    let report = |kind, scopes: Vec<Scope>, description: String| {
-        Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {description}"))
-            .in_offsets_of(group)
-            .in_log(model.log_of(partition))
+    let report = |kind, scopes: Vec<Scope>, problem: CommitViolation| {
+        Anomaly::new(kind, scopes, problem).in_offsets_of(group).in_log(model.log_of(partition))
     };
     let mut later = commits;
     if let Some(offset) = offset {
         let Some(index) = commits.iter().rposition(|commit| commit.offset == offset) else {
-            let description = format!("{offset}, which was never committed");
-            return findings.anomaly(report(AnomalyKind::OffsetRewound, Vec::new(), description));
+            let problem = CommitViolation::NeverCommitted {
+                group: group.to_string(),
+                partition: partition.clone(),
+                offset,
+            };
+            return findings.anomaly(report(AnomalyKind::OffsetRewound, Vec::new(), problem));
         };
         later = &commits[index + 1..];
     }
     let mut missing = later.iter().filter(|commit| commit.acked_at.is_some_and(|at| at <= requested_at));
     let Some(last) = missing.next_back() else { return };
     let anomaly = |commit: &Commit| {
-        let (kind, returned) = offset
-            .map_or((AnomalyKind::OffsetMissing, "no offset".to_owned()), |offset| {
-                (AnomalyKind::OffsetRewound, offset.to_string())
-            });
+        let committed = commit.offset;
+        let (kind, problem) = match offset {
+            None => (
+                AnomalyKind::OffsetMissing,
+                CommitViolation::Missing {
+                    group: group.to_string(),
+                    partition: partition.clone(),
+                    committed,
+                },
+            ),
+            Some(offset) => (
+                AnomalyKind::OffsetRewound,
+                CommitViolation::Rewound {
+                    group: group.to_string(),
+                    partition: partition.clone(),
+                    offset,
+                    committed,
+                },
+            ),
+        };
         let scopes =
             Scope::of_commit(key, commit.event).into_iter().chain([Subject::Response(client).whole()]);
-        report(kind, scopes.collect(), format!("{returned}, but {} was committed", commit.offset))
+        report(kind, scopes.collect(), problem)
     };
     let reported_partition = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
     findings.anomaly(Anomaly {
@@ -177,9 +215,12 @@ impl Check for CommitsBehindReads {
         let reached = &external.unwrap_or(0).max(*reached);
         findings.evaluations += 1;
         if offset > reached && !has_no_readable_records(group, partition, *reached, *offset, model) {
-            let summary = format!(
-                "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
-            );
+            let problem = CommitViolation::BeyondReads {
+                group: group.to_string(),
+                offset: *offset,
+                partition: partition.clone(),
+                reached: *reached,
+            };
             let log = model.log_of(partition);
             let first = log
                 .and_then(|log| model.log(log).first_readable(*reached, *offset, true))
@@ -191,7 +232,7 @@ impl Check for CommitsBehindReads {
                 _ => Vec::new(),
             };
             findings
-                .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_group(group).in_log(log));
+                .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, problem).in_group(group).in_log(log));
         }
     }
 }

@@ -10,8 +10,37 @@ use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{Model, ModelStep, PartitionKey};
+use thiserror::Error;
 
+use crate::problem::display_or;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum HandoverViolation {
+    #[error(
+        "{host} committed offset {committed} of {partition} automatically, but had consumed up to offset \
+         {read}"
+    )]
+    AutoCommitBehind { host: String, committed: Offset, partition: TopicPartition, read: Offset },
+    #[error(
+        "{host} committed offset {committed} of {partition} and revoked it, but had consumed up to offset \
+         {read}"
+    )]
+    RevokedBehind { host: String, committed: Offset, partition: TopicPartition, read: Offset },
+    #[error(
+        "{host} started to read {partition} at offset {offset}, but OffsetFetch returned {}",
+        display_or(committed, "nothing")
+    )]
+    StartedElsewhere { host: String, partition: TopicPartition, offset: Offset, committed: Option<Offset> },
+}
+
+/// When a member's commit must cover what it has consumed.
+#[derive(Debug, Clone, Copy)]
+enum Occasion {
+    AutoCommit,
+    Revocation,
+}
 
 /// Checks that an automatic commit covers every record that the member has consumed when it starts. If the member
 /// revokes its partitions as soon as the commit is acknowledged, it has read nothing beyond it meanwhile, so that the
@@ -25,12 +54,12 @@ pub struct GroupHandsOver {
 }
 
 impl GroupHandsOver {
-    /// Compares a member's commit with what it has consumed. `occasion` completes "committed offset N of P".
+    /// Compares a member's commit with what it has consumed.
     fn compare(
         &self,
         host: HostId,
         offsets: &[(TopicPartition, Offset)],
-        occasion: &str,
+        occasion: Occasion,
         event: &TraceEvent,
         model: &Model,
         findings: &mut Findings,
@@ -39,11 +68,22 @@ impl GroupHandsOver {
             let Some(read) = self.read.get(&(host, model.key_of(partition))) else { continue };
             findings.evaluations += 1;
             if committed < read {
-                let summary = format!(
-                    "{} committed offset {committed} of {partition} {occasion}, but had consumed up to offset {read}",
-                    model.name(host)
-                );
-                findings.report_offsets(event, model, model.log_of(partition), summary, *committed..*read);
+                let host = model.name(host);
+                let problem = match occasion {
+                    Occasion::AutoCommit => HandoverViolation::AutoCommitBehind {
+                        host,
+                        committed: *committed,
+                        partition: partition.clone(),
+                        read: *read,
+                    },
+                    Occasion::Revocation => HandoverViolation::RevokedBehind {
+                        host,
+                        committed: *committed,
+                        partition: partition.clone(),
+                        read: *read,
+                    },
+                };
+                findings.report_offsets(event, model, model.log_of(partition), problem, *committed..*read);
             }
         }
     }
@@ -64,7 +104,7 @@ impl Check for GroupHandsOver {
                 self.read.insert((host, model.key_of(partition)), *end);
             }
             EventData::Client(HistoryEvent::AutoCommitStarted { offsets }) => {
-                self.compare(host, offsets, "automatically", event, model, findings)
+                self.compare(host, offsets, Occasion::AutoCommit, event, model, findings)
             }
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) if !stores_offsets => {
                 if let Some((last, _)) = records.last() {
@@ -91,7 +131,7 @@ impl Check for GroupHandsOver {
                     && let Some((at, offsets)) = self.acked_commits.get(&host)
                     && *at == event.at
                 {
-                    self.compare(host, offsets, "and revoked it", event, model, findings);
+                    self.compare(host, offsets, Occasion::Revocation, event, model, findings);
                 }
                 self.read.retain(|(reader, _), _| *reader != host);
             }
@@ -132,13 +172,13 @@ impl Check for GroupResumes {
                 findings.evaluations += 1;
                 let resumes = (*reason == PositionReason::Committed).then_some(*offset);
                 if resumes != fetched_offsets {
-                    let committed = fetched_offsets
-                        .map_or("nothing".to_owned(), |fetched_offsets| fetched_offsets.to_string());
-                    let summary = format!(
-                        "{} started to read {partition} at offset {offset}, but OffsetFetch returned {committed}",
-                        model.name(host)
-                    );
-                    findings.report(event, model, model.log_of(partition), summary);
+                    let problem = HandoverViolation::StartedElsewhere {
+                        host: model.name(host),
+                        partition: partition.clone(),
+                        offset: *offset,
+                        committed: fetched_offsets,
+                    };
+                    findings.report(event, model, model.log_of(partition), problem);
                 }
             }
             EventData::Client(HistoryEvent::GroupRevoked { .. })

@@ -8,8 +8,28 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum HeartbeatViolation {
+    #[error(
+        "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, expected UNKNOWN_MEMBER_ID"
+    )]
+    UnknownMember { group: String, member: String, epoch: i32 },
+    #[error(
+        "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, expected at most the member's \
+         current epoch {current}"
+    )]
+    FutureEpoch { group: String, member: String, epoch: i32, current: i32 },
+    #[error(
+        "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, expected its current epoch \
+         {current} or its previous epoch {previous}"
+    )]
+    StaleEpoch { group: String, member: String, epoch: i32, current: i32, previous: i32 },
+}
 
 /// A coordinator accepts a heartbeat only in the member's current epoch, or in the one before it, whose
 /// response may have been lost. Source: CG-6; KIP-848, KIP-1071.
@@ -35,16 +55,16 @@ impl Check for HeartbeatFencing {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         match data {
             Observation::GroupMembers { group, is_all, members, .. } => {
-                let known = self.0.entry((host, group.clone())).or_default();
+                let by_member = self.0.entry((host, group.clone())).or_default();
                 if *is_all {
-                    known.clear();
+                    by_member.clear();
                 }
                 for member in members {
                     let Some(current) = member.epoch else {
-                        known.remove(&member.member);
+                        by_member.remove(&member.member);
                         continue;
                     };
-                    let epochs = known
+                    let epochs = by_member
                         .entry(member.member.clone())
                         .or_insert(MemberEpochs { current, previous: None });
                     if epochs.current != current {
@@ -53,22 +73,34 @@ impl Check for HeartbeatFencing {
                 }
             }
             Observation::HeartbeatInOtherEpoch { group, member, epoch } => {
-                let Some(known) = self.0.get(&(host, group.clone())) else { return };
+                let Some(by_member) = self.0.get(&(host, group.clone())) else { return };
                 findings.count_comparison(1);
-                let expected = match known.get(member) {
-                    None => "expected UNKNOWN_MEMBER_ID".to_owned(),
+                let problem = match by_member.get(member) {
+                    None => HeartbeatViolation::UnknownMember {
+                        group: group.to_string(),
+                        member: member.to_string(),
+                        epoch: *epoch,
+                    },
                     Some(MemberEpochs { current, .. }) if epoch > current => {
-                        format!("expected at most the member's current epoch {current}")
+                        HeartbeatViolation::FutureEpoch {
+                            group: group.to_string(),
+                            member: member.to_string(),
+                            epoch: *epoch,
+                            current: *current,
+                        }
                     }
                     Some(MemberEpochs { current, previous: Some(previous) }) if epoch != previous => {
-                        format!("expected its current epoch {current} or its previous epoch {previous}")
+                        HeartbeatViolation::StaleEpoch {
+                            group: group.to_string(),
+                            member: member.to_string(),
+                            epoch: *epoch,
+                            current: *current,
+                            previous: *previous,
+                        }
                     }
                     Some(_) => return,
                 };
-                let summary = format!(
-                    "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, {expected}"
-                );
-                findings.report_in_group(event, model, model.offsets_log(group), summary, group);
+                findings.report_in_group(event, model, model.offsets_log(group), problem, group);
             }
             _ => {}
         }

@@ -2,14 +2,32 @@
 
 use std::ops::Range;
 
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::{LedgerReader, ReaderProgress};
 use state::{EndOfRun, LogModel, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum GroupReadViolation {
+    #[error(
+        "group {group} advanced to offset {advanced_to} of {partition}, but no member processed offset \
+         {first}"
+    )]
+    Skipped { group: String, advanced_to: Offset, partition: TopicPartition, first: Offset },
+    #[error(
+        "group {group} stopped reading {partition} at offset {first}, expected it to reach the high \
+         watermark {high_watermark}"
+    )]
+    Stopped { group: String, partition: TopicPartition, first: Offset, high_watermark: Offset },
+    #[error("group {group} needed offset {offset} of {partition}, but compaction removed it")]
+    CompactedUnread { group: String, offset: Offset, partition: TopicPartition },
+}
 
 /// Every committed record from where a group began was delivered to one of its members
 /// and processed, at least once: up to the end of the log if the run has settled, and otherwise up to the
@@ -56,20 +74,24 @@ impl GroupReadsAll {
                 findings.anomalies.extend(compacted_before_read(group, log, gap.clone(), model));
             }
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
-            let summary = if first < read.advanced_to || jump.is_some() {
-                format!(
-                    "group {group} advanced to offset {} of {partition}, but no member processed offset {first}",
-                    read.advanced_to.max(gap.end)
-                )
+            let problem = if first < read.advanced_to || jump.is_some() {
+                GroupReadViolation::Skipped {
+                    group: group.to_owned(),
+                    advanced_to: read.advanced_to.max(gap.end),
+                    partition: partition.clone(),
+                    first,
+                }
             } else {
-                format!(
-                    "group {group} stopped reading {partition} at offset {first}, expected it to reach the \
-                     high watermark {committed}"
-                )
+                GroupReadViolation::Stopped {
+                    group: group.to_owned(),
+                    partition: partition.clone(),
+                    first,
+                    high_watermark: committed,
+                }
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
             let anomaly =
-                Anomaly::new(AnomalyKind::Unread, scopes, summary).in_group(group).at(log, first..gap.end);
+                Anomaly::new(AnomalyKind::Unread, scopes, problem).in_group(group).at(log, first..gap.end);
             // A member may still be retrying records that an automatic commit has passed.
             let is_passed = jump.is_some() || first < read.advanced_to && !spec.auto_commits;
             let anomaly = Anomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
@@ -94,12 +116,13 @@ fn compacted_before_read(group: &str, log: usize, gap: Range<Offset>, model: &Mo
     if removed == 0 {
         return None;
     }
-    let summary = format!(
-        "group {group} needed offset {} of {}, but compaction removed it",
-        gap.start, state.id.partition
-    );
+    let problem = GroupReadViolation::CompactedUnread {
+        group: group.to_owned(),
+        offset: gap.start,
+        partition: state.id.partition.clone(),
+    };
     let offsets = gap.start..gap.end.min(state.compacted.end);
-    let anomaly = Anomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, summary);
+    let anomaly = Anomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, problem);
     Some(Anomaly { is_passed: true, ..anomaly.in_group(group).with_record_count(removed) })
 }
 

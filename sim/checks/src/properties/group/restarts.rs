@@ -45,9 +45,10 @@ impl GroupRestarts {
             reported.last_coordinator.take_if(|last| *last == host);
             return None;
         }
-        let known = reported.members.len();
+        let members_before = reported.members.len();
         reported.members.extend(members.into_iter().cloned());
-        let is_loaded = is_all && reported.last_coordinator != Some(host) && reported.members.len() > known;
+        let is_loaded =
+            is_all && reported.last_coordinator != Some(host) && reported.members.len() > members_before;
         let is_reset = epoch == 0 || (is_loaded && epoch <= reported.last_epoch);
         reported.last_coordinator = Some(host);
         reported.last_epoch = epoch;

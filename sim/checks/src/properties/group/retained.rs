@@ -10,8 +10,16 @@ use broker::trace::{MemberSnapshot, Observation};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum RetentionViolation {
+    #[error("group {group}: {member} lost {partition}, which is still in its target assignment")]
+    PartitionLost { group: String, member: String, partition: TopicPartition },
+}
 
 /// Checks that a member of a consumer group that has reached the epoch of a target assignment keeps each of
 /// its partitions until a later target assignment removes it, or the member leaves.
@@ -97,14 +105,15 @@ impl Check for GroupKeepsPartitions {
                 }
             }
             Observation::GroupMembers { group, members, .. } => {
-                let Some(known) = self.0.get_mut(&(host, group.clone())) else { return };
+                let Some(state) = self.0.get_mut(&(host, group.clone())) else { return };
                 for member in members {
-                    let Some(revoked) = known.update(member, model, findings) else { continue };
-                    let summary = format!(
-                        "group {group}: {} lost {revoked}, which is still in its target assignment",
-                        member.member
-                    );
-                    findings.report_in_group(event, model, model.log_of(&revoked), summary, group);
+                    let Some(revoked) = state.update(member, model, findings) else { continue };
+                    let problem = RetentionViolation::PartitionLost {
+                        group: group.to_string(),
+                        member: member.member.to_string(),
+                        partition: revoked.clone(),
+                    };
+                    findings.report_in_group(event, model, model.log_of(&revoked), problem, group);
                 }
             }
             _ => {}

@@ -9,16 +9,62 @@
 use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{NodeId, Offset};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::trace::{Election, Observation};
 use plan::HostId;
 use plan::trace::{HostState, TraceEvent};
 use state::cluster::ClusterNodes;
 use state::{HashChain, LogModel, Model, ModelStep, PartitionStep, candidates};
+use thiserror::Error;
 
 use super::is_candidate;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum CandidateViolation {
+    #[error(
+        "broker {node} lost the tail of its log but {} {log} with log end offset {end}; the log is \
+         committed up to offset {committed} and the leader's epoch starts at offset {start}",
+        role.verb()
+    )]
+    CandidateAfterLoss {
+        node: NodeId,
+        role: Candidacy,
+        log: LogId,
+        end: Offset,
+        committed: Offset,
+        start: Offset,
+    },
+    #[error(
+        "broker {node} is in the committed {} of {log} but lacks the committed offsets {from}..{to}",
+        if *is_in_isr { "ISR" } else { "eligible leader replicas" }
+    )]
+    CandidateIncomplete { node: NodeId, is_in_isr: bool, log: LogId, from: Offset, to: Offset },
+    #[error(
+        "{host} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
+    )]
+    LeaderIncomplete { host: String, partition: TopicPartition, epoch: LeaderEpoch, from: Offset, to: Offset },
+}
+
+/// How a replica can lead a partition.
+#[derive(Debug, Clone, Copy)]
+enum Candidacy {
+    Leader,
+    InSync,
+    Eligible,
+}
+
+impl Candidacy {
+    fn verb(self) -> &'static str {
+        match self {
+            Candidacy::Leader => "leads",
+            Candidacy::InSync => "is in the ISR of",
+            Candidacy::Eligible => "is an eligible leader replica of",
+        }
+    }
+}
 
 /// Checks that a replica whose recovered log is shorter than before is not in the committed ISR, not an
 /// eligible leader replica and not the leader until it has caught up in its registered incarnation: it must
@@ -44,7 +90,7 @@ impl UncleanExclusion {
         change: Option<&PartitionStep>,
         model: &Model,
         findings: &mut Findings,
-    ) -> Option<String> {
+    ) -> Option<CandidateViolation> {
         let host = model.host_of(node)?;
         if !self.lossy.contains(&(index, host)) || !is_registered(model.cluster(), node, host) {
             return None;
@@ -71,11 +117,11 @@ impl UncleanExclusion {
             return None;
         }
         let role = if state.leader == Some(node) {
-            "leads"
+            Candidacy::Leader
         } else if state.isr.contains(&node) {
-            "is in the ISR of"
+            Candidacy::InSync
         } else if state.elr.contains(&node) {
-            "is an eligible leader replica of"
+            Candidacy::Eligible
         } else {
             return None;
         };
@@ -90,11 +136,14 @@ impl UncleanExclusion {
             return None;
         }
         let committed = log.committed.end();
-        Some(format!(
-            "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the log is \
-                 committed up to offset {committed} and the leader's epoch starts at offset {start}",
-            log.id
-        ))
+        Some(CandidateViolation::CandidateAfterLoss {
+            node,
+            role,
+            log: log.id.clone(),
+            end,
+            committed,
+            start,
+        })
     }
 }
 
@@ -122,8 +171,8 @@ impl Check for UncleanExclusion {
             self.lossy.extend(step.log.zip(event.host));
         }
         for (index, node) in replicas {
-            if let Some(summary) = self.evaluate(index, node, step.partition.as_ref(), model, findings) {
-                findings.report(event, model, Some(index), summary);
+            if let Some(problem) = self.evaluate(index, node, step.partition.as_ref(), model, findings) {
+                findings.report(event, model, Some(index), problem);
             }
         }
     }
@@ -161,13 +210,15 @@ impl CandidatesComplete {
         if self.incomplete.insert((index, node), from) == Some(from) {
             return;
         }
-        let role = if state.isr.contains(&node) { "ISR" } else { "eligible leader replicas" };
-        let summary = format!(
-            "broker {node} is in the committed {role} of {} but lacks the committed offsets {from}..{to}",
-            log.id
-        );
+        let problem = CandidateViolation::CandidateIncomplete {
+            node,
+            is_in_isr: state.isr.contains(&node),
+            log: log.id.clone(),
+            from,
+            to,
+        };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::Incomplete, [Subject::Replica(index, host).over(from..to)], summary)
+            Anomaly::new(AnomalyKind::Incomplete, [Subject::Replica(index, host).over(from..to)], problem)
                 .at(index, from..to),
         );
     }
@@ -233,12 +284,16 @@ impl Check for LeaderComplete {
         let Range { start: from, end: to } = fork.offsets.clone();
         let name = model.name(host);
         let partition = &id.partition;
-        let summary = format!(
-            "{name} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
-        );
+        let problem = CandidateViolation::LeaderIncomplete {
+            host: name,
+            partition: partition.clone(),
+            epoch: *epoch,
+            from,
+            to,
+        };
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(index).over(from..to) };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::Lost, [scope], summary)
+            Anomaly::new(AnomalyKind::Lost, [scope], problem)
                 .at(index, from..to)
                 .with_record_count((to - from) as u64),
         );
@@ -623,11 +678,11 @@ mod tests {
 
         #[test]
         fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_lose_nothing() {
-            let own = (0, CrashMode::Power);
-            let other = (1, CrashMode::Power);
-            assert_eq!(losing(0, &[own]).outcome(), Outcome::Harm);
-            assert_eq!(losing(1, &[own]).outcome(), Outcome::Violated);
-            assert_eq!(losing(1, &[other, own]).outcome(), Outcome::Harm);
+            let first = (0, CrashMode::Power);
+            let second = (1, CrashMode::Power);
+            assert_eq!(losing(0, &[first]).outcome(), Outcome::Harm);
+            assert_eq!(losing(1, &[first]).outcome(), Outcome::Violated);
+            assert_eq!(losing(1, &[second, first]).outcome(), Outcome::Harm);
         }
 
         #[test]

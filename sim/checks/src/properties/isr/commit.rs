@@ -4,14 +4,41 @@
 //! - `high-watermark-on-quorum` (P-9): no record is committed that a member of the maximal ISR lacks.
 
 use broker::collections::VecSet;
-use broker::ids::{LeaderEpoch, NodeId};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::trace::{LeaderView, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
 use state::{LogModel, Model, ModelStep, candidates, effective_min_isr, node_ids};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum CommitViolation {
+    #[error(
+        "the controller committed replicas {unawaited:?} to the ISR or ELR, but the leader's high watermark \
+         does not wait for them"
+    )]
+    CandidatesNotAwaited { unawaited: Vec<i32> },
+    #[error("the leader's maximal ISR {maximal:?} lacks {lacking:?}")]
+    MaximalIsrTooSmall { maximal: Vec<i32>, lacking: Vec<i32> },
+    #[error(
+        "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
+    )]
+    MaximalIsrTooLarge { maximal: Vec<i32>, isr: Vec<i32> },
+    #[error(
+        "the high watermark of {log} advanced to {to}, but ISR members {missing:?} have not reached that \
+         offset"
+    )]
+    AheadOfIsr { log: LogId, to: Offset, missing: Vec<i32> },
+    #[error(
+        "the high watermark of {log} advanced to {to} with {isr_size} in-sync replicas and \
+         min.insync.replicas={min_isr}"
+    )]
+    BelowMinIsr { log: LogId, to: Offset, isr_size: usize, min_isr: i32 },
+}
 
 /// What the leader of a partition has reported about its ISR.
 #[derive(Debug, Clone, Default)]
@@ -35,14 +62,14 @@ pub struct QuorumSuperset {
 }
 
 impl QuorumSuperset {
-    /// Checks an ISR that the controller commits while a broker leads. Describes any replicas that the leader
+    /// Checks an ISR that the controller commits while a broker leads. Returns any replicas that the leader
     /// does not wait for.
     fn check_committed_isr(
         &mut self,
         log: usize,
         state: &PartitionSnapshot,
         findings: &mut Findings,
-    ) -> Option<String> {
+    ) -> Option<CommitViolation> {
         let leader_state = self.leader_state.get(log).filter(|leader_state| leader_state.host.is_some())?;
         if leader_state.epoch != state.leader_epoch || leader_state.committed.len() < effective_min_isr(state)
         {
@@ -58,10 +85,7 @@ impl QuorumSuperset {
             return None;
         }
 
-        Some(format!(
-            "the controller committed replicas {unawaited:?} to the ISR or ELR, but the leader's high \
-                 watermark does not wait for them"
-        ))
+        Some(CommitViolation::CandidatesNotAwaited { unawaited })
     }
 
     fn moved(
@@ -70,7 +94,7 @@ impl QuorumSuperset {
         view: &LeaderView,
         log: &LogModel,
         findings: &mut Findings,
-    ) -> Option<String> {
+    ) -> Option<CommitViolation> {
         if (view.isr.len() as i64) < i64::from(view.min_isr) || log.uses_old_min_isr(view) {
             return None;
         }
@@ -85,10 +109,10 @@ impl QuorumSuperset {
             .map(|node| node.0)
             .collect();
         if !lacking.is_empty() {
-            return Some(format!(
-                "the leader's maximal ISR {:?} lacks {lacking:?}",
-                node_ids(&view.maximal_isr)
-            ));
+            return Some(CommitViolation::MaximalIsrTooSmall {
+                maximal: node_ids(&view.maximal_isr),
+                lacking,
+            });
         }
         let leader_state =
             self.leader_state.get(index).filter(|leader_state| leader_state.epoch == view.leader_epoch)?;
@@ -98,9 +122,7 @@ impl QuorumSuperset {
         }
         let isr = node_ids(&view.isr);
         let maximal = node_ids(&view.maximal_isr);
-        Some(format!(
-            "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
-        ))
+        Some(CommitViolation::MaximalIsrTooLarge { maximal, isr })
     }
 }
 
@@ -116,8 +138,10 @@ impl Check for QuorumSuperset {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else {
             let stopped = event.host;
-            for l in self.leader_state.iter_mut().filter(|leader_state| leader_state.host == stopped) {
-                l.host = None;
+            for leader_state in
+                self.leader_state.iter_mut().filter(|leader_state| leader_state.host == stopped)
+            {
+                leader_state.host = None;
             }
             return;
         };
@@ -149,11 +173,11 @@ impl Check for QuorumSuperset {
             _ => None,
         };
         findings.examined += 1;
-        if let Some(description) = problem
+        if let Some(problem) = problem
             && self.reported.insert((index, log.newest_epoch))
         {
-            let summary = format!("{} (epoch {}): {description}", log.id, log.newest_epoch);
-            findings.report(event, model, Some(index), summary);
+            let problem = Problem::about(format!("{} (epoch {})", log.id, log.newest_epoch), problem);
+            findings.report(event, model, Some(index), problem);
         }
     }
 }
@@ -216,22 +240,16 @@ impl Check for HighWatermarkOnQuorum {
         let mut missing: Vec<i32> = members.filter(lacks).map(|member| member.0).collect();
         missing.sort_unstable();
         let min_isr = view.min_isr.max(planned_min_isr(index, model));
-        let summary = if !missing.is_empty() {
-            format!(
-                "the high watermark of {} advanced to {to}, but ISR members {missing:?} have not reached that offset",
-                log.id
-            )
+        let problem = if !missing.is_empty() {
+            CommitViolation::AheadOfIsr { log: log.id.clone(), to: *to, missing }
         } else if (view.isr.len() as i64) < i64::from(min_isr) {
             let isr = view.isr.len();
-            format!(
-                "the high watermark of {} advanced to {to} with {isr} in-sync replicas and min.insync.replicas={min_isr}",
-                log.id
-            )
+            CommitViolation::BelowMinIsr { log: log.id.clone(), to: *to, isr_size: isr, min_isr }
         } else {
             return;
         };
         if self.reported.insert((index, view.leader_epoch)) {
-            findings.report_offsets(event, model, Some(index), summary, *from..*to);
+            findings.report_offsets(event, model, Some(index), problem, *from..*to);
         }
     }
 }

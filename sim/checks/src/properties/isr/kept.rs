@@ -10,9 +10,31 @@ use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogModel, Model, ModelStep, PartitionStep, effective_min_isr};
+use thiserror::Error;
 
 use super::is_candidate;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest, Problem, Violation};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ElectionViolation {
+    #[error("the ISR has {isr_size} members after an unclean election, expected only broker {leader}")]
+    IsrAfterUncleanElection { isr_size: usize, leader: NodeId },
+    #[error(
+        "a later replica is elected, expected broker {node}, which comes first and has as many committed \
+         records"
+    )]
+    EarlierReplicaSkipped { node: NodeId },
+    #[error("broker {leader} is elected uncleanly, expected a clean election of broker {node}")]
+    NeedlessUncleanElection { leader: NodeId, node: NodeId },
+    #[error(
+        "the ISR is below min.insync.replicas={min_isr}, expected broker {node} to be an eligible leader \
+         replica"
+    )]
+    NotKeptEligible { min_isr: i32, node: NodeId },
+    #[error("the controller removes broker {node} from the ISR, expected a working replica to stay")]
+    WorkingReplicaRemoved { node: NodeId },
+}
 
 /// An unclean election is the last resort: it happens only if no member of the ISR and no eligible leader
 /// replica can lead. While the ISR is smaller than `min.insync.replicas`, its former members and the eligible
@@ -80,9 +102,8 @@ fn skipped_replica(
     let mut earlier = now.replicas.iter().copied().take_while(|node| *node != leader);
     earlier.find(|node| {
         let is_in_sync = before.isr.contains(node) && now.isr.contains(node);
-        (is_in_sync || !is_candidate(before, leader) && held(*node) > held(leader))
-            && !now.removing.contains(node)
-            && can_lead(*node, log, model)
+        let is_preferable = is_in_sync || (!is_candidate(before, leader) && held(*node) > held(leader));
+        is_preferable && !now.removing.contains(node) && can_lead(*node, log, model)
     })
 }
 
@@ -97,8 +118,8 @@ impl CandidatesKept {
         let log = model.log(change.log);
         let (Some(before), Some(now)) = (&change.before, &log.partition) else { return };
         findings.count_comparison(1);
-        let violation = |text: String| {
-            Violation::detected_at(event, model, Some(change.log), format!("{}: {text}", log.id))
+        let violation = |problem: ElectionViolation| {
+            Violation::detected_at(event, model, Some(change.log), Problem::about(&log.id, problem))
         };
         let unclean_leader = now.leader.filter(|leader| {
             change.election == Election::Unclean || now.is_recovering && !is_candidate(before, *leader)
@@ -106,19 +127,17 @@ impl CandidatesKept {
         if let Some(leader) = unclean_leader
             && now.isr != [leader]
         {
-            findings.violation(violation(format!(
-                "the ISR has {} members after an unclean election, expected only broker {leader}",
-                now.isr.len()
-            )));
+            findings.violation(violation(ElectionViolation::IsrAfterUncleanElection {
+                isr_size: now.isr.len(),
+                leader,
+            }));
         }
         let is_failing = |node| model.host_of(node).is_none_or(|host| self.failing.contains(&host));
         if let Some(node) = skipped_replica(before, now, log, model)
             && !is_failing(node)
         {
-            let text = format!(
-                "a later replica is elected, expected broker {node}, which comes first and has as many committed records"
-            );
-            self.pending_violations.push((node, Omission::NotUsed, violation(text)));
+            let problem = ElectionViolation::EarlierReplicaSkipped { node };
+            self.pending_violations.push((node, Omission::NotUsed, violation(problem)));
         }
         let is_too_small = now.isr.len() < effective_min_isr(now);
         for &node in before.isr.iter().chain(&before.elr).filter(|node| now.replicas.contains(node)) {
@@ -126,35 +145,25 @@ impl CandidatesKept {
             let replica = model.replica_on(log, node);
             let works = can_lead(node, log, model)
                 && replica.is_some_and(|replica| replica.unclean_shutdown.is_none());
-            let may_leave = !works
-                || is_failing(node)
-                || self.removable.contains(&key)
-                || self.proposed.get(&key) == Some(&before.leader_epoch)
-                || now.removing.contains(&node)
-                || now.adding.contains(&node);
-            let (omission, text) = match unclean_leader {
-                Some(leader) if works => (
-                    Omission::NotUsed,
-                    format!(
-                        "broker {leader} is elected uncleanly, expected a clean election of broker {node}"
-                    ),
-                ),
+            let is_proposed = self.proposed.get(&key) == Some(&before.leader_epoch);
+            let has_registered_again = self.removable.contains(&key);
+            let is_reassigned = now.removing.contains(&node) || now.adding.contains(&node);
+            let may_leave =
+                !works || is_failing(node) || has_registered_again || is_proposed || is_reassigned;
+            let (omission, problem) = match unclean_leader {
+                Some(leader) if works => {
+                    (Omission::NotUsed, ElectionViolation::NeedlessUncleanElection { leader, node })
+                }
                 None if is_too_small && model.cluster().has_elr() && !is_candidate(now, node) => (
                     Omission::NotEligible { topic: log.id.partition.topic.clone() },
-                    format!(
-                        "the ISR is below min.insync.replicas={}, expected broker {node} to be an eligible leader replica",
-                        now.min_isr
-                    ),
+                    ElectionViolation::NotKeptEligible { min_isr: now.min_isr, node },
                 ),
-                None if !may_leave && before.isr.contains(&node) && !now.isr.contains(&node) => (
-                    Omission::NotUsed,
-                    format!(
-                        "the controller removes broker {node} from the ISR, expected a working replica to stay"
-                    ),
-                ),
+                None if !may_leave && before.isr.contains(&node) && !now.isr.contains(&node) => {
+                    (Omission::NotUsed, ElectionViolation::WorkingReplicaRemoved { node })
+                }
                 _ => continue,
             };
-            self.pending_violations.push((node, omission, violation(text)));
+            self.pending_violations.push((node, omission, violation(problem)));
         }
         for node in before.isr.iter().filter(|node| !now.isr.contains(node)) {
             self.removable.remove(&(change.log, *node));
@@ -227,7 +236,9 @@ impl Check for CandidatesKept {
         if event.at > self.at {
             self.report_pending(findings);
             self.at = event.at;
-            (self.stopped, self.registered, self.cleared) = Default::default();
+            self.stopped = VecSet::new();
+            self.registered = VecSet::new();
+            self.cleared = Vec::new();
         }
         match record {
             MetadataEvent::BrokerFenced { broker } | MetadataEvent::BrokerShuttingDown { broker } => {

@@ -1,14 +1,59 @@
 //! The `isr-legal` check (P-10, P-11): the partition state that the controller commits is valid.
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, NodeId};
+use broker::ids::{LeaderEpoch, LogId, NodeId, PartitionEpoch};
 use broker::trace::{Election, Observation, PartitionSnapshot};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep, PartitionStep, effective_min_isr};
+use thiserror::Error;
 
 use super::is_candidate;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum IsrViolation {
+    #[error("the controller uses min.insync.replicas={min_isr}, expected {expected}")]
+    WrongMinIsr { min_isr: i32, expected: i32 },
+    #[error("broker {broker} is in the ISR but is not a replica")]
+    NonReplicaInIsr { broker: NodeId },
+    #[error("fenced broker {broker} is in the ISR")]
+    FencedInIsr { broker: NodeId },
+    #[error("a broker is in the ISR twice")]
+    DuplicateInIsr,
+    #[error("leader {leader} is fenced")]
+    FencedLeader { leader: NodeId },
+    #[error("leader {leader} is not in the ISR")]
+    LeaderNotInIsr { leader: NodeId },
+    #[error("broker {broker} is an eligible leader replica but is not a replica")]
+    NonReplicaInElr { broker: NodeId },
+    #[error("broker {broker} is both in the ISR and an eligible leader replica")]
+    InIsrAndElr { broker: NodeId },
+    #[error("there are eligible leader replicas although the ISR has min.insync.replicas members")]
+    NeedlessElr,
+    #[error(
+        "(leader epoch, partition epoch) changed from ({old_leader_epoch}, {old_partition_epoch}) to \
+         ({leader_epoch}, {partition_epoch}), expected no lower leader epoch and a higher partition epoch"
+    )]
+    EpochsNotIncreasing {
+        old_leader_epoch: LeaderEpoch,
+        old_partition_epoch: PartitionEpoch,
+        leader_epoch: LeaderEpoch,
+        partition_epoch: PartitionEpoch,
+    },
+    #[error("the leader changed within leader epoch {leader_epoch}")]
+    LeaderChangedInEpoch { leader_epoch: LeaderEpoch },
+    #[error(
+        "the leader of epoch {leader_epoch} was elected although it may lack records, and unclean leader \
+         election is disabled"
+    )]
+    UncleanElection { leader_epoch: LeaderEpoch },
+    #[error("leader {removed} has no successor, expected broker {member}, which is in the ISR and unfenced")]
+    NoSuccessor { removed: NodeId, member: NodeId },
+    #[error("{log}: the ISR is empty, and there is no eligible leader replica or last known leader")]
+    NoEligibleLeader { log: LogId },
+}
 
 /// Checks that each committed partition state is valid. Source: P-10, P-11, ELR-1, ELR-2, CTL-5, CTL-6, VK
 /// `ValidControllerState` and `IsrAndElr`, HK `LeaderInIsr`.
@@ -43,9 +88,9 @@ struct IsrProposal {
     isr: Vec<NodeId>,
 }
 
-/// Returns a violation message unless the controller's `min.insync.replicas` is one that the plan or an
+/// Returns a problem unless the controller's `min.insync.replicas` is one that the plan or an
 /// operator has set.
-fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<String> {
+fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<IsrViolation> {
     let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
     // A migration copies a partition before the configs of its topic.
     let may_be_copy = change.before.is_none() && !model.config().plan.migration_controllers().is_empty();
@@ -57,21 +102,21 @@ fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnaps
     if is_set {
         return None;
     }
-    Some(format!("the controller uses min.insync.replicas={}, expected {expected}", current.min_isr))
+    Some(IsrViolation::WrongMinIsr { min_isr: current.min_isr, expected })
 }
 
 fn check_isr(
     model: &Model,
     before: Option<&PartitionSnapshot>,
     current: &PartitionSnapshot,
-) -> Option<String> {
+) -> Option<IsrViolation> {
     // In ZooKeeper mode, the ISR follows a change of the brokers or of the assignment in later writes.
     let is_lagging = model.cluster().is_zookeeper_mode();
     let stays = |member: &NodeId| is_lagging && before.is_some_and(|before| before.isr.contains(member));
     let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member) && !stays(member));
     let is_fenced = |member: NodeId, is_unchanged: bool| {
         let was_copied =
-            model.is_fenced_before_copy(member) && before.is_some_and(|it| it.isr.contains(&member));
+            model.is_fenced_before_copy(member) && before.is_some_and(|before| before.isr.contains(&member));
         let may_seem_live =
             is_lagging && model.may_seem_live(member) && (is_unchanged || !model.is_known_dead(member));
         model.cluster().is_fenced(member) != Some(false) && !was_copied && !may_seem_live
@@ -83,37 +128,37 @@ fn check_isr(
     };
 
     if let Some(non_replica) = non_replica {
-        return Some(format!("broker {non_replica} is in the ISR but is not a replica"));
+        return Some(IsrViolation::NonReplicaInIsr { broker: *non_replica });
     }
     if let Some(fenced) = fenced {
-        return Some(format!("fenced broker {fenced} is in the ISR"));
+        return Some(IsrViolation::FencedInIsr { broker: *fenced });
     }
     if current.isr.iter().enumerate().any(|(i, member)| current.isr[..i].contains(member)) {
-        return Some("a broker is in the ISR twice".to_owned());
+        return Some(IsrViolation::DuplicateInIsr);
     }
     let leader = current.leader?;
     if is_fenced(leader, before.is_some_and(|before| before.leader == Some(leader))) {
-        return Some(format!("leader {leader} is fenced"));
+        return Some(IsrViolation::FencedLeader { leader });
     }
     if current.isr.contains(&leader) {
         return None;
     }
-    Some(format!("leader {leader} is not in the ISR"))
+    Some(IsrViolation::LeaderNotInIsr { leader })
 }
 
-fn check_elr(current: &PartitionSnapshot) -> Option<String> {
+fn check_elr(current: &PartitionSnapshot) -> Option<IsrViolation> {
     if let Some(non_replica) = current.elr.iter().find(|member| !current.replicas.contains(member)) {
-        return Some(format!("broker {non_replica} is an eligible leader replica but is not a replica"));
+        return Some(IsrViolation::NonReplicaInElr { broker: *non_replica });
     }
     if let Some(both) = current.elr.iter().find(|member| current.isr.contains(member)) {
-        return Some(format!("broker {both} is both in the ISR and an eligible leader replica"));
+        return Some(IsrViolation::InIsrAndElr { broker: *both });
     }
     let is_large_enough = !current.isr.is_empty() && current.isr.len() >= effective_min_isr(current);
     if !is_large_enough || current.elr.is_empty() {
         return None;
     }
 
-    Some("there are eligible leader replicas although the ISR has min.insync.replicas members".to_owned())
+    Some(IsrViolation::NeedlessElr)
 }
 
 fn check_transition(
@@ -121,7 +166,7 @@ fn check_transition(
     change: &PartitionStep,
     current: &PartitionSnapshot,
     proposal: Option<&IsrProposal>,
-) -> Option<String> {
+) -> Option<IsrViolation> {
     let before = change.before.as_ref()?;
     // ZooKeeper has the assignment in another znode than the state, whose version is the partition epoch.
     let state = |snapshot: &'_ PartitionSnapshot| {
@@ -131,16 +176,18 @@ fn check_transition(
         return None;
     }
     if current.leader_epoch < before.leader_epoch || current.partition_epoch <= before.partition_epoch {
-        return Some(format!(
-            "(leader epoch, partition epoch) changed from ({}, {}) to ({}, {}), expected no lower leader epoch and a higher partition epoch",
-            before.leader_epoch, before.partition_epoch, current.leader_epoch, current.partition_epoch
-        ));
+        return Some(IsrViolation::EpochsNotIncreasing {
+            old_leader_epoch: before.leader_epoch,
+            old_partition_epoch: before.partition_epoch,
+            leader_epoch: current.leader_epoch,
+            partition_epoch: current.partition_epoch,
+        });
     }
     if current.leader.is_some()
         && current.leader != before.leader
         && current.leader_epoch == before.leader_epoch
     {
-        return Some(format!("the leader changed within leader epoch {}", current.leader_epoch));
+        return Some(IsrViolation::LeaderChangedInEpoch { leader_epoch: current.leader_epoch });
     }
     let is_last_known = |leader: &NodeId| {
         before.last_known_elr == [*leader]
@@ -156,31 +203,32 @@ fn check_transition(
         change.election == Election::Unclean && !current.leader.as_ref().is_some_and(is_last_known);
     if (leader.is_some() || is_unclean) && !model.may_elect_unclean(&model.log(change.log).id.partition.topic)
     {
-        Some(format!(
-            "the leader of epoch {} was elected although it may lack records, and unclean leader election is disabled",
-            current.leader_epoch
-        ))
+        Some(IsrViolation::UncleanElection { leader_epoch: current.leader_epoch })
     } else {
         None
     }
 }
 
-/// Returns a violation message if a KRaft controller has removed the leader and passed over a member of the ISR.
-fn check_successor(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<String> {
+/// Returns a problem if a KRaft controller has removed the leader and passed over a member of the ISR.
+fn check_successor(
+    model: &Model,
+    change: &PartitionStep,
+    current: &PartitionSnapshot,
+) -> Option<IsrViolation> {
     let removed = change.before.as_ref()?.leader?;
     if current.leader.is_some() || model.cluster().is_zookeeper_mode() {
         return None;
     }
     for &member in &current.isr {
-        let is_active =
-            model.cluster().broker(member).is_some_and(|it| !it.is_fenced && !it.is_shutting_down);
+        let is_active = model
+            .cluster()
+            .broker(member)
+            .is_some_and(|broker| !broker.is_fenced && !broker.is_shutting_down);
         // The model knows the log directories of the current process only.
         let is_online = !model.cluster().has_stale_registration(member)
             && !model.is_offline(model.log(change.log), member);
         if member != removed && is_active && is_online {
-            return Some(format!(
-                "leader {removed} has no successor, expected broker {member}, which is in the ISR and unfenced"
-            ));
+            return Some(IsrViolation::NoSuccessor { removed, member });
         }
     }
     None
@@ -224,7 +272,7 @@ impl Check for IsrLegal {
         {
             let by = event.host.and_then(|host| model.node_of(host));
             // The controller rejects proposals from a stale leader.
-            if self.proposed.get(&index).is_none_or(|known| known.leader_epoch <= *leader_epoch) {
+            if self.proposed.get(&index).is_none_or(|proposal| proposal.leader_epoch <= *leader_epoch) {
                 self.proposed.insert(index, IsrProposal { by, leader_epoch: *leader_epoch, isr: to.clone() });
             }
             return;
@@ -234,12 +282,9 @@ impl Check for IsrLegal {
         let Some(current) = &log.partition else { return };
         findings.count_comparison(current.isr.len() as u64);
         if current.has_no_eligible_leader(true) {
-            let summary = format!(
-                "{}: the ISR is empty, and there is no eligible leader replica or last known leader",
-                log.id
-            );
+            let problem = IsrViolation::NoEligibleLeader { log: log.id.clone() };
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], summary)
+                Anomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], problem)
                     .in_log(change.log),
             );
         }
@@ -248,9 +293,9 @@ impl Check for IsrLegal {
             .or_else(|| check_elr(current))
             .or_else(|| check_transition(model, change, current, self.proposed.get(&change.log)))
             .or_else(|| check_successor(model, change, current));
-        if let Some(description) = problem {
-            let summary = format!("{}: {description}", log.id);
-            findings.report(event, model, Some(change.log), summary);
+        if let Some(problem) = problem {
+            let problem = Problem::about(&log.id, problem);
+            findings.report(event, model, Some(change.log), problem);
         }
     }
 }

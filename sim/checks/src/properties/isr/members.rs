@@ -2,15 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use broker::ids::{LeaderEpoch, NodeId};
+use broker::ids::{LeaderEpoch, LogId, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Observation};
 use plan::HostId;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use state::dense_map::slot;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ShrinkViolation {
+    #[error(
+        "broker {member} stayed in the ISR of {log} although it had replicated nothing since {since}, \
+         longer than replica.lag.time.max.ms allows"
+    )]
+    LaggingMemberKept { member: NodeId, log: LogId, since: Instant },
+}
 
 /// What is known of the leader of one partition.
 #[derive(Debug, Clone, Default)]
@@ -101,12 +112,9 @@ impl IsrShrinks {
         }
         findings.evaluations += over.len() as u64;
         for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > max_lag) {
-            let summary = format!(
-                "broker {member} stayed in the ISR of {} although it had replicated nothing since {since}, \
-                 longer than replica.lag.time.max.ms allows",
-                model.log(log).id
-            );
-            findings.report(event, model, Some(log), summary);
+            let problem =
+                ShrinkViolation::LaggingMemberKept { member, log: model.log(log).id.clone(), since };
+            findings.report(event, model, Some(log), problem);
         }
     }
 

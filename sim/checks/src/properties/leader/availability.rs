@@ -1,12 +1,31 @@
 //! The `availability` check: no partition is unavailable for longer than the scenario allows.
 
 use broker::collections::{VecMap, sort_by_key};
+use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, ModelStep, effective_min_isr};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest, Violation};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum AvailabilityViolation {
+    #[error(
+        "{partition} had no leader for {} ms, expected at most {} ms",
+        lasted.as_millis(),
+        bound.as_millis()
+    )]
+    Leaderless { partition: TopicPartition, lasted: Duration, bound: Duration },
+    #[error(
+        "{partition} was unavailable for acks=all writes for {} ms, expected at most {} ms",
+        lasted.as_millis(),
+        bound.as_millis()
+    )]
+    Unavailable { partition: TopicPartition, lasted: Duration, bound: Duration },
+}
 
 /// The name of the check in scenarios.
 pub const NAME: &str = "availability";
@@ -32,13 +51,6 @@ impl Outage {
         }
     }
 
-    fn description(self) -> &'static str {
-        match self {
-            Outage::Leaderless => "had no leader",
-            Outage::Unavailable => "was unavailable for acks=all writes",
-        }
-    }
-
     fn is_active(self, log: &LogModel, model: &Model) -> bool {
         let Some(state) = &log.partition else { return false };
         let runs = |node: &broker::ids::NodeId| {
@@ -48,19 +60,17 @@ impl Outage {
         is_leaderless || (self == Outage::Unavailable && state.isr.len() < effective_min_isr(state))
     }
 
-    /// Returns a violation message if an outage of this length exceeds its bound.
-    fn exceeded_bound(self, log: usize, lasted: Duration, model: &Model) -> Option<String> {
+    /// Returns a problem if an outage of this length exceeds its bound.
+    fn exceeded_bound(self, log: usize, lasted: Duration, model: &Model) -> Option<AvailabilityViolation> {
         let bound = Duration::from_micros(model.config().bound(NAME, self.bound_name())?);
         if lasted <= bound {
             return None;
         }
-        Some(format!(
-            "{} {} for {} ms, expected at most {} ms",
-            model.log(log).id.partition,
-            self.description(),
-            lasted.as_millis(),
-            bound.as_millis()
-        ))
+        let partition = model.log(log).id.partition.clone();
+        Some(match self {
+            Outage::Leaderless => AvailabilityViolation::Leaderless { partition, lasted, bound },
+            Outage::Unavailable => AvailabilityViolation::Unavailable { partition, lasted, bound },
+        })
     }
 }
 
@@ -84,17 +94,17 @@ impl Availability {
         for outage in Outage::ALL {
             if outage.is_active(model.log(log), model) {
                 self.since.entry((log, outage)).or_insert((event.at, event.event));
-            } else if let Some(since) = self.since.remove(&(log, outage))
-                && let Some(summary) = outage.exceeded_bound(log, event.at - since.0, model)
+            } else if let Some((since, first_event)) = self.since.remove(&(log, outage))
+                && let Some(problem) = outage.exceeded_bound(log, event.at - since, model)
             {
-                let violation = Violation::detected_at(event, model, Some(log), summary);
-                findings.violation(with_outage_start(violation, since));
+                let violation = Violation::detected_at(event, model, Some(log), problem);
+                findings.violation(with_outage_start(violation, since, first_event));
             }
         }
     }
 }
 
-fn with_outage_start(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
+fn with_outage_start(mut violation: Violation, at: Instant, event: u64) -> Violation {
     violation.steps.push(EvidenceStep::new(event, at, None, "the partition becomes unavailable".to_owned()));
     sort_by_key(&mut violation.steps, |step| step.event);
     violation
@@ -128,11 +138,12 @@ impl Check for Availability {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (&(log, outage), &since) in self.since.iter().filter(|((log, _), _)| !model.log(*log).is_deleted)
+        for (&(log, outage), &(since, first_event)) in
+            self.since.iter().filter(|((log, _), _)| !model.log(*log).is_deleted)
         {
-            if let Some(summary) = outage.exceeded_bound(log, end.at - since.0, model) {
-                let violation = Violation::detected_at_end(end, model, Some(log), summary);
-                findings.violation(with_outage_start(violation, since));
+            if let Some(problem) = outage.exceeded_bound(log, end.at - since, model) {
+                let violation = Violation::detected_at_end(end, model, Some(log), problem);
+                findings.violation(with_outage_start(violation, since, first_event));
             }
         }
     }

@@ -7,13 +7,59 @@
 use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
+use broker::ids::{BrokerEpoch, LeaderEpoch, LogId, NodeId, PartitionEpoch};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{Model, ModelStep, PartitionStep, effective_min_isr, node_ids};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum EpochViolation {
+    #[error(
+        "broker {broker} registered with broker epoch {epoch}, expected an epoch higher than its previous \
+         epoch {before}"
+    )]
+    BrokerEpochNotHigher { broker: NodeId, epoch: BrokerEpoch, before: BrokerEpoch },
+    #[error("the leader epoch decreased to {epoch} from {old_epoch}{}", place(*is_committed))]
+    LeaderEpochDecreased { epoch: LeaderEpoch, old_epoch: LeaderEpoch, is_committed: bool },
+    #[error("the partition epoch decreased to {new} from {old}{}", place(*is_committed))]
+    PartitionEpochDecreased { new: PartitionEpoch, old: PartitionEpoch, is_committed: bool },
+    #[error(
+        "leader epoch {epoch} has the same partition epoch {partition_epoch} as leader epoch {old_epoch}{}",
+        place(*is_committed)
+    )]
+    PartitionEpochUnchanged {
+        epoch: LeaderEpoch,
+        partition_epoch: PartitionEpoch,
+        old_epoch: LeaderEpoch,
+        is_committed: bool,
+    },
+    #[error(
+        "has no eligible replica and records {recorded:?} as its last known leader, expected {expected:?}"
+    )]
+    WrongLastKnownLeader { recorded: Vec<i32>, expected: Vec<i32> },
+    #[error("elected its last known leader {leader}, which is fenced")]
+    FencedLastKnownLeader { leader: NodeId },
+    #[error("still records {recorded:?} as its last known leader, although enough replicas are in sync")]
+    LastKnownLeaderNotCleared { recorded: Vec<i32> },
+    #[error("{host} and {other} both appended as leader of {log} in epoch {epoch}")]
+    TwoLeaders { host: String, other: String, log: LogId, epoch: LeaderEpoch },
+    #[error(
+        "{host} became leader of {log} in epoch {leader_epoch}, but the committed leader of that epoch is \
+         {}",
+        leader.map_or("none".to_owned(), |node| format!("broker {node}"))
+    )]
+    NotTheCommittedLeader { host: String, log: LogId, leader_epoch: LeaderEpoch, leader: Option<NodeId> },
+}
+
+/// Returns the end of a message about epochs, which are either committed or applied by a broker.
+fn place(is_committed: bool) -> &'static str {
+    if is_committed { " in the committed metadata" } else { "" }
+}
 
 type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 
@@ -29,15 +75,12 @@ pub struct EpochsMonotone {
 }
 
 impl EpochsMonotone {
-    fn check_broker_epoch(&mut self, broker: NodeId, epoch: BrokerEpoch, model: &Model) -> Option<String> {
+    fn check_broker_epoch(&mut self, broker: NodeId, epoch: BrokerEpoch, model: &Model) -> Option<Problem> {
         let before = self
             .brokers
             .insert((model.cluster().migration().handovers(), broker), epoch)
             .filter(|before| *before >= epoch)?;
-        Some(format!(
-            "broker {broker} registered with broker epoch {epoch}, expected an epoch higher than its \
-             previous epoch {before}"
-        ))
+        Some(EpochViolation::BrokerEpochNotHigher { broker, epoch, before }.into())
     }
 
     fn check_applied_epochs(
@@ -46,42 +89,51 @@ impl EpochsMonotone {
         index: usize,
         now: Epochs,
         model: &Model,
-    ) -> Option<String> {
+    ) -> Option<Problem> {
         let key = (index, host);
-        let known = self.applied.get(&key).copied();
+        let previous = self.applied.get(&key).copied();
         let is_kraft = !model.cluster().is_zookeeper_mode();
         let kept = if now.1.is_none() {
-            known.map(|((_, partition), is_kraft)| ((now.0, partition), is_kraft))
+            previous.map(|((_, partition), is_kraft)| ((now.0, partition), is_kraft))
         } else {
             None
         };
         self.applied.insert(key, kept.unwrap_or((now, is_kraft)));
-        let (mut before, was_kraft) = known?;
+        let (mut before, was_kraft) = previous?;
         // After a rollback the znode's version counts again, and dual writes may have left it behind.
         if was_kraft && !is_kraft && now.1 == before.1 {
             before.1 = None;
         }
-        let description = check_epoch_change(before, now)?;
-        Some(format!("{} on {}: {description}", model.log(index).id, model.name(host)))
+        let problem = check_epoch_change(before, now, false)?;
+        Some(Problem::about(format!("{} on {}", model.log(index).id, model.name(host)), problem))
     }
 }
 
 /// Returns what is wrong with a change from the epochs `before` to `now`. The partition epoch is not always
 /// reported.
-fn check_epoch_change(before: Epochs, now: Epochs) -> Option<String> {
+fn check_epoch_change(before: Epochs, now: Epochs, is_committed: bool) -> Option<EpochViolation> {
     if now.0 < before.0 {
-        return Some(format!("the leader epoch decreased to {} from {}", now.0, before.0));
+        return Some(EpochViolation::LeaderEpochDecreased {
+            epoch: now.0,
+            old_epoch: before.0,
+            is_committed,
+        });
     }
     let old = before.1?;
     let new = now.1?;
     if new < old {
-        return Some(format!("the partition epoch decreased to {new} from {old}"));
+        return Some(EpochViolation::PartitionEpochDecreased { new, old, is_committed });
     }
     if now.0 <= before.0 || new != old {
         return None;
     }
 
-    Some(format!("leader epoch {} has the same partition epoch {new} as leader epoch {}", now.0, before.0))
+    Some(EpochViolation::PartitionEpochUnchanged {
+        epoch: now.0,
+        partition_epoch: new,
+        old_epoch: before.0,
+        is_committed,
+    })
 }
 
 impl Check for EpochsMonotone {
@@ -113,8 +165,8 @@ impl Check for EpochsMonotone {
                     let log = model.log(*log);
                     let Some(now) = &log.partition else { return findings.examined += 1 };
                     let old = (before.leader_epoch, Some(before.partition_epoch));
-                    check_epoch_change(old, (now.leader_epoch, Some(now.partition_epoch)))
-                        .map(|description| format!("{}: {description} in the committed metadata", log.id))
+                    check_epoch_change(old, (now.leader_epoch, Some(now.partition_epoch)), true)
+                        .map(|problem| Problem::about(&log.id, problem))
                 }
             },
             (Observation::BecameLeader { leader_epoch, partition_epoch, .. }, Some(index))
@@ -141,7 +193,11 @@ impl Check for EpochsMonotone {
 #[derive(Debug, Default)]
 pub struct LastKnownLeaderKept;
 
-fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &PartitionSnapshot) -> Option<String> {
+fn check_last_known_leader(
+    model: &Model,
+    change: &PartitionStep,
+    now: &PartitionSnapshot,
+) -> Option<EpochViolation> {
     let before = change.before.as_ref();
     if model.log(change.log).leaderless.is_some() {
         return None;
@@ -152,11 +208,9 @@ fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &Partitio
             None => change.last_leader.into_iter().collect(),
         };
         return if now.last_known_elr != expected {
-            let known = node_ids(&now.last_known_elr);
+            let recorded = node_ids(&now.last_known_elr);
             let expected = node_ids(&expected);
-            Some(format!(
-                "has no eligible replica and records {known:?} as its last known leader, expected {expected:?}"
-            ))
+            Some(EpochViolation::WrongLastKnownLeader { recorded, expected })
         } else {
             None
         };
@@ -165,17 +219,14 @@ fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &Partitio
         before.is_some_and(|b| b.has_no_eligible_leader(false) && b.last_known_elr.contains(leader))
     });
     if let Some(leader) = leader.filter(|leader| model.cluster().is_fenced(*leader) != Some(false)) {
-        return Some(format!("elected its last known leader {leader}, which is fenced"));
+        return Some(EpochViolation::FencedLastKnownLeader { leader });
     }
     let is_enough = now.isr.len() >= effective_min_isr(now);
     if now.leader.is_none() || !is_enough || now.last_known_elr.is_empty() {
         return None;
     }
 
-    Some(format!(
-        "still records {:?} as its last known leader, although enough replicas are in sync",
-        node_ids(&now.last_known_elr)
-    ))
+    Some(EpochViolation::LastKnownLeaderNotCleared { recorded: node_ids(&now.last_known_elr) })
 }
 
 impl Check for LastKnownLeaderKept {
@@ -195,9 +246,9 @@ impl Check for LastKnownLeaderKept {
             return;
         }
         findings.evaluations += 1;
-        if let Some(description) = check_last_known_leader(model, change, now) {
-            let summary = format!("{} {description}", log.id);
-            findings.report(event, model, Some(change.log), summary);
+        if let Some(problem) = check_last_known_leader(model, change, now) {
+            let problem = Problem::by(&log.id, problem);
+            findings.report(event, model, Some(change.log), problem);
         }
     }
 }
@@ -220,12 +271,11 @@ impl Check for OneLeader {
         let name = model.name(host);
         let (epoch, problem) = match observation {
             Observation::Appended { role: broker::trace::AppendRole::Leader(epoch), .. } => {
-                let problem = step.other_leader.map(|other_leader| {
-                    format!(
-                        "{name} and {} both appended as leader of {} in epoch {epoch}",
-                        model.name(other_leader),
-                        log.id
-                    )
+                let problem = step.other_leader.map(|other_leader| EpochViolation::TwoLeaders {
+                    host: name,
+                    other: model.name(other_leader),
+                    log: log.id.clone(),
+                    epoch: *epoch,
                 });
                 (*epoch, problem)
             }
@@ -233,11 +283,12 @@ impl Check for OneLeader {
                 let committed = log.leaders.get(leader_epoch).copied();
                 let is_wrong = committed.is_none() || committed != model.node_of(host);
                 let problem = if is_wrong {
-                    let leader = committed.map_or("none".to_owned(), |node| format!("broker {node}"));
-                    Some(format!(
-                        "{name} became leader of {} in epoch {leader_epoch}, but the committed leader of that epoch is {leader}",
-                        log.id
-                    ))
+                    Some(EpochViolation::NotTheCommittedLeader {
+                        host: name,
+                        log: log.id.clone(),
+                        leader_epoch: *leader_epoch,
+                        leader: committed,
+                    })
                 } else {
                     None
                 };
@@ -246,10 +297,10 @@ impl Check for OneLeader {
             _ => return,
         };
         findings.count_comparison(1);
-        if let Some(summary) = problem
+        if let Some(problem) = problem
             && self.reported.insert((index, epoch))
         {
-            findings.report(event, model, Some(index), summary);
+            findings.report(event, model, Some(index), problem);
         }
     }
 }
@@ -314,12 +365,12 @@ mod tests {
 
         /// Returns a trace in which broker 0 was the last leader, no replica is eligible, and `known` is
         /// recorded as the last known leader.
-        fn without_candidates(known: &[i32]) -> TraceBuilder {
+        fn without_candidates(last_known: &[i32]) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).register_partition(|state| {
                 state.leader = None;
                 state.isr = vec![];
-                state.last_known_elr = nodes(known);
+                state.last_known_elr = nodes(last_known);
             });
             trace
         }

@@ -4,14 +4,49 @@
 //! - `fetch-session-equivalence` (P-18): both ends of a fetch session agree on its partitions.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, NodeId};
+use broker::ids::{LeaderEpoch, LogId, NodeId};
 use broker::trace::{AppendRole, FetchSessionPartition, Observation};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::dense_map::slot;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum FetchViolation {
+    #[error("fetches from itself in epoch {epoch} ({log})")]
+    FetchesFromItself { epoch: LeaderEpoch, log: LogId },
+    #[error(
+        "fetches from broker {target} in epoch {epoch}, but the leader of that epoch is broker {leader} \
+         ({log})"
+    )]
+    FetchesFromNonLeader { target: NodeId, epoch: LeaderEpoch, leader: NodeId, log: LogId },
+    #[error("appends as leader of epoch {epoch} but still fetches from broker {target} ({log})")]
+    LeaderStillFetches { epoch: LeaderEpoch, target: NodeId, log: LogId },
+    #[error("appends as a follower without an active fetcher ({log})")]
+    AppendsWithoutFetcher { log: LogId },
+    #[error(
+        "appends records fetched from broker {target} in epoch {epoch}, but its current leader epoch is \
+         {current_epoch} ({log})"
+    )]
+    AppendsFromOldEpoch { target: NodeId, epoch: LeaderEpoch, current_epoch: LeaderEpoch, log: LogId },
+    #[error("{}, but the leader's session has {}", describe(missing), describe(surplus))]
+    SessionDiffers { missing: FetchSessionPartition, surplus: FetchSessionPartition },
+    #[error("{}, but the leader's session lacks it", describe(missing))]
+    SessionLacksPartition { missing: FetchSessionPartition },
+    #[error("no {}, but the leader's session has it", describe(surplus))]
+    SessionHasSurplus { surplus: FetchSessionPartition },
+}
+
+fn describe(partition: &FetchSessionPartition) -> String {
+    format!(
+        "{} at offset {} in epoch {}",
+        partition.log.partition, partition.fetch_offset, partition.leader_epoch
+    )
+}
 
 /// One replica's fetcher.
 #[derive(Debug, Clone, Copy, Default)]
@@ -39,34 +74,31 @@ fn check_target(
     host: HostId,
     target: NodeId,
     epoch: LeaderEpoch,
-) -> Option<String> {
+) -> Option<FetchViolation> {
+    let id = || model.log(log).id.clone();
     if model.node_of(host) == Some(target) {
-        return Some(format!("fetches from itself in epoch {epoch}"));
+        return Some(FetchViolation::FetchesFromItself { epoch, log: id() });
     }
     let leader = model.log(log).leaders.get(&epoch)?;
     if *leader == target {
         return None;
     }
 
-    Some(format!(
-        "fetches from broker {target} in epoch {epoch}, but the leader of that epoch is broker {leader}"
-    ))
+    Some(FetchViolation::FetchesFromNonLeader { target, epoch, leader: *leader, log: id() })
 }
 
-fn check_append(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
+fn check_append(fetcher: &Fetcher, role: AppendRole, log: &LogId) -> Option<FetchViolation> {
     if !fetcher.is_reported {
         return None;
     }
     match (role, fetcher.target) {
         (AppendRole::Leader(epoch), Some((target, _))) => {
-            Some(format!("appends as leader of epoch {epoch} but still fetches from broker {target}"))
+            Some(FetchViolation::LeaderStillFetches { epoch, target, log: log.clone() })
         }
-        (AppendRole::Follower, None) => Some("appends as a follower without an active fetcher".to_owned()),
+        (AppendRole::Follower, None) => Some(FetchViolation::AppendsWithoutFetcher { log: log.clone() }),
         (AppendRole::Follower, Some((target, epoch))) if epoch < fetcher.epoch => {
             let current_epoch = fetcher.epoch;
-            Some(format!(
-                "appends records fetched from broker {target} in epoch {epoch}, but its current leader epoch is {current_epoch}"
-            ))
+            Some(FetchViolation::AppendsFromOldEpoch { target, epoch, current_epoch, log: log.clone() })
         }
         _ => None,
     }
@@ -94,7 +126,9 @@ impl Check for FetcherState {
                 fetcher.target = target;
                 (target.and_then(|(leader, epoch)| check_target(model, index, host, leader, epoch)), true)
             }
-            Observation::Appended { role, .. } => (check_append(fetcher, *role), fetcher.is_reported),
+            Observation::Appended { log, role, .. } => {
+                (check_append(fetcher, *role, log), fetcher.is_reported)
+            }
             Observation::BecameLeader { leader_epoch, .. }
             | Observation::BecameFollower { leader_epoch, .. } => {
                 fetcher.epoch = *leader_epoch;
@@ -104,11 +138,11 @@ impl Check for FetcherState {
         };
         findings.examined += 1;
         findings.evaluations += u64::from(is_evaluated);
-        if let Some(description) = problem
+        if let Some(problem) = problem
             && self.reported.insert((index, host))
         {
-            let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
-            findings.report(event, model, Some(index), summary);
+            let problem = Problem::by(model.name(host), problem);
+            findings.report(event, model, Some(index), problem);
         }
     }
 }
@@ -124,12 +158,12 @@ pub struct FetchSessionEquivalence {
     follower_view: VecMap<Session, (i32, Vec<FetchSessionPartition>)>,
 }
 
-/// Describes the first partition on which the two sides disagree. Topics are compared by id, because a leader
+/// Returns the first partition on which the two sides disagree. Topics are compared by id, because a leader
 /// with stale metadata may not know the name.
 fn find_difference(
     follower_view: &[FetchSessionPartition],
     leader_view: &[FetchSessionPartition],
-) -> Option<String> {
+) -> Option<FetchViolation> {
     let key = |partition: &FetchSessionPartition| {
         (
             partition.log.topic_id,
@@ -144,21 +178,15 @@ fn find_difference(
     let has = |all: &[FetchSessionPartition], partition| all.iter().any(|other| key(other) == key(partition));
     let missing = follower_view.iter().find(|partition| !has(leader_view, partition));
     let surplus = leader_view.iter().find(|partition| !has(follower_view, partition));
-    let describe = |partition: &FetchSessionPartition| {
-        format!(
-            "{} at offset {} in epoch {}",
-            partition.log.partition, partition.fetch_offset, partition.leader_epoch
-        )
-    };
-    let description = match (missing, surplus) {
+    let problem = match (missing, surplus) {
         (Some(missing), Some(surplus)) => {
-            format!("{}, but the leader's session has {}", describe(missing), describe(surplus))
+            FetchViolation::SessionDiffers { missing: missing.clone(), surplus: surplus.clone() }
         }
-        (Some(missing), None) => format!("{}, but the leader's session lacks it", describe(missing)),
-        (None, Some(surplus)) => format!("no {}, but the leader's session has it", describe(surplus)),
+        (Some(missing), None) => FetchViolation::SessionLacksPartition { missing: missing.clone() },
+        (None, Some(surplus)) => FetchViolation::SessionHasSurplus { surplus: surplus.clone() },
         (None, None) => return None,
     };
-    Some(description)
+    Some(problem)
 }
 
 impl Check for FetchSessionEquivalence {
@@ -188,11 +216,14 @@ impl Check for FetchSessionEquivalence {
             return;
         };
         findings.evaluations += 1;
-        if let Some(description) = find_difference(follower_view, partitions) {
-            let summary = format!(
-                "fetch session {session_id}, epoch {session_epoch}: follower {peer} requested from leader {node} {description}"
+        if let Some(problem) = find_difference(follower_view, partitions) {
+            let problem = Problem::by(
+                format!(
+                    "fetch session {session_id}, epoch {session_epoch}: follower {peer} requested from leader {node}"
+                ),
+                problem,
             );
-            findings.report(event, model, None, summary);
+            findings.report(event, model, None, problem);
         }
     }
 }

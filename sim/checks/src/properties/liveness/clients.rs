@@ -10,11 +10,24 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::effects::WARNING_US;
+use reports::model::Stall;
 use state::{CheckerConfig, EndOfRun, Model, ModelStep, SettleEnd};
+use thiserror::Error;
 
 use super::partitions;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Measurements};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ClientViolation {
+    #[error("{partition} is assigned to {owners} running members of group {group}, expected 1")]
+    NotOneOwner { partition: TopicPartition, owners: usize, group: String },
+    #[error("{host} still waits for the outcome of {records} produced records")]
+    WritesUnresolved { host: String, records: u64 },
+    #[error("{}", stall.describe(reader))]
+    ReaderStalled { reader: String, stall: Box<Stall> },
+}
 
 /// Checks that at the end every partition to which a running member subscribes is assigned to exactly one running member.
 /// Source: L-G1.
@@ -60,12 +73,14 @@ impl Check for GroupsConverge {
                 }
                 findings.count_comparison(1);
                 if owners != 1 {
-                    let summary = format!(
-                        "{partition} is assigned to {owners} running members of group {id}, expected 1"
-                    );
+                    let problem = ClientViolation::NotOneOwner {
+                        partition: partition.clone(),
+                        owners,
+                        group: id.clone(),
+                    };
                     let scope = Subject::Group(id.as_str().into()).whole();
                     findings.anomaly(
-                        Anomaly::new(AnomalyKind::Stalled, [scope], summary).in_group(id).in_log(index),
+                        Anomaly::new(AnomalyKind::Stalled, [scope], problem).in_group(id).in_log(index),
                     );
                 }
             }
@@ -96,10 +111,7 @@ impl Check for WritesResolve {
             if records == 0 {
                 continue;
             }
-            let summary = format!(
-                "{} still waits for the outcome of {records} produced records",
-                model.name(producer.host)
-            );
+            let problem = ClientViolation::WritesUnresolved { host: model.name(producer.host), records };
             let mut scopes = vec![Subject::Client(producer.host).at(Offset::MAX - 1)];
             let state = producer.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
             let logs = model.logs_of(&producer.topic).filter_map(|log| model.index_of(&log.id));
@@ -108,7 +120,7 @@ impl Check for WritesResolve {
             let is_member = model.config().group_of(producer.host).is_some();
             let kind = if is_member { AnomalyKind::Stalled } else { AnomalyKind::Unresolved };
             findings.anomaly(
-                Anomaly::new(kind, scopes, summary).in_topic(&producer.topic).with_record_count(records),
+                Anomaly::new(kind, scopes, problem).in_topic(&producer.topic).with_record_count(records),
             );
         }
     }
@@ -151,7 +163,10 @@ impl Check for ReadersProgress {
                 findings.anomaly(Anomaly::new(
                     AnomalyKind::Stalled,
                     [],
-                    stall.describe(reader.group.as_ref().unwrap_or(&reader.name)),
+                    ClientViolation::ReaderStalled {
+                        reader: reader.group.as_ref().unwrap_or(&reader.name).clone(),
+                        stall: Box::new(stall.clone()),
+                    },
                 ));
             }
         }

@@ -2,15 +2,28 @@
 //! end of a run would not show them.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{NodeId, Offset};
+use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::zookeeper_client::ZooKeeperEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use state::{LogModel, Model, ModelStep};
+use thiserror::Error;
 
 use super::partitions;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum FailoverViolation {
+    #[error(
+        "{partition} has had no running leader for {} ms although broker {node} is eligible, expected one \
+         within {} ms",
+        waited.as_millis(),
+        bound.as_millis()
+    )]
+    NoLeaderElected { partition: TopicPartition, waited: Duration, node: NodeId, bound: Duration },
+}
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
 /// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source:
@@ -142,13 +155,13 @@ impl LeaderElected {
                 election.written.zip(quorum).is_some_and(|(end, quorum)| quorum.committed.end() > end)
             };
             if is_overdue && self.reported.insert(index) {
-                let summary = format!(
-                    "{} has had no running leader for {} ms although broker {node} is eligible, expected one within {} ms",
-                    log.id.partition,
-                    (event.at - since).as_millis(),
-                    bound.as_millis()
-                );
-                findings.report(event, model, Some(index), summary);
+                let problem = FailoverViolation::NoLeaderElected {
+                    partition: log.id.partition.clone(),
+                    waited: event.at - since,
+                    node,
+                    bound,
+                };
+                findings.report(event, model, Some(index), problem);
             } else if event.at - since > bound
                 && let Some(quorum) = quorum
             {

@@ -29,8 +29,8 @@ use broker::time::{Duration, Instant};
 use plan::HostId;
 use state::{ContributingEvent, EndOfRun, LogModel, Model};
 
-use crate::Findings;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Findings, Problem};
 
 /// The grace period at the end of a run. Anything younger is still in progress, because elections,
 /// registrations and fetches take seconds.
@@ -52,8 +52,8 @@ fn partitions(model: &Model) -> impl Iterator<Item = (usize, &LogModel)> {
     model.logs().filter(|(_, log)| log.partition.is_some())
 }
 
-/// Since when a condition has been unmet, and a description. It is `None` if the condition is met.
-type Problem = Option<(Instant, String)>;
+/// Since when a condition has been unmet, and how. It is `None` if the condition is met.
+type Unmet = Option<(Instant, Problem)>;
 
 /// Evaluates conditions that must hold at the end of the settle phase.
 struct Conditions<'a> {
@@ -64,8 +64,8 @@ struct Conditions<'a> {
 
 impl Conditions<'_> {
     /// Evaluates a condition that has the usual grace period.
-    fn require(&mut self, log: Option<usize>, problem: Problem) {
-        self.require_within(GRACE_PERIOD, log, problem);
+    fn require(&mut self, log: Option<usize>, unmet: Unmet) {
+        self.require_within(GRACE_PERIOD, log, unmet);
     }
 
     /// Counts conditions that were met during the run.
@@ -77,10 +77,10 @@ impl Conditions<'_> {
 
     /// Reports a condition that has been unmet for `grace` in a fully healed cluster. One that is unmet otherwise is not
     /// checked.
-    fn require_within(&mut self, grace: Duration, log: Option<usize>, problem: Problem) {
+    fn require_within(&mut self, grace: Duration, log: Option<usize>, unmet: Unmet) {
         let Conditions { end, model, ref mut findings } = *self;
         let Some(started) = end.settle_started else { return };
-        let Some((since, description)) = problem else { return findings.count_comparison(1) };
+        let Some((since, problem)) = unmet else { return findings.count_comparison(1) };
         let waited = end.at - since.max(started);
         if !model.is_healed() {
             findings.not_checked = Some("the cluster was never fully healed");
@@ -88,11 +88,11 @@ impl Conditions<'_> {
             findings.not_checked = Some("the run ended while the cluster was still converging");
         } else {
             findings.count_comparison(1);
-            let summary = format!("{} s after all faults healed: {description}", waited.as_secs());
+            let problem = Problem::about(format!("{} s after all faults healed", waited.as_secs()), problem);
             let begins = ContributingEvent::at(end.event, started, "the settle phase begins".to_owned());
             let scope = log.map(|log| Subject::Isr(log).whole());
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Stalled, scope, summary).in_log(log).with_evidence([begins]),
+                Anomaly::new(AnomalyKind::Stalled, scope, problem).in_log(log).with_evidence([begins]),
             );
         }
     }

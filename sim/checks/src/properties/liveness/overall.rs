@@ -3,13 +3,25 @@
 use std::ops::Range;
 
 use broker::TRANSACTION_STATE_TOPIC;
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{LogId, Offset, TopicPartition};
 use state::ledger::LedgerReader;
 use state::{ConsumerSpec, EndOfRun, LogModel, Model};
+use thiserror::Error;
 
 use super::partitions;
 use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Subject};
 use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum LivenessViolation {
+    #[error("the consumer on {host} has not read {log} from offset {first} up to {end}")]
+    Unread { host: String, log: LogId, first: Offset, end: Offset },
+    #[error("{subject} stays unavailable")]
+    Unavailable { subject: String },
+    #[error("{pending}")]
+    Unsettled { pending: String },
+}
 
 /// Reports what has not recovered when the run ends: processes, the quorum, partitions, and consumers without a group.
 /// Source: L-Q1, L-P1 to L-P7.
@@ -66,14 +78,14 @@ fn unread(
     model: &Model,
 ) -> Option<Anomaly> {
     let first = model.log(log).first_readable(offsets.start, offsets.end, consumer.is_read_committed)?;
-    let summary = format!(
-        "the consumer on {} has not read {} from offset {first} up to {}",
-        model.name(consumer.host),
-        model.log(log).id,
-        offsets.end
-    );
+    let problem = LivenessViolation::Unread {
+        host: model.name(consumer.host),
+        log: model.log(log).id.clone(),
+        first,
+        end: offsets.end,
+    };
     let scopes = subjects.iter().map(|subject| subject.clone().over(first..offsets.end));
-    let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, summary).at(log, first..offsets.end);
+    let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, problem).at(log, first..offsets.end);
     Some(anomaly.counting_readable(consumer.is_read_committed))
 }
 
@@ -90,9 +102,9 @@ fn is_hanging(log: &LogModel, first: Offset, model: &Model) -> bool {
 /// Reports a lost quorum, each process that failed and stays down, and each partition in use that accepts no writes.
 fn report_unavailable(model: &Model, findings: &mut Findings) {
     let mut report = |subject: Subject, location: TopicPartition| {
-        let summary = format!("{} stays unavailable", location.topic);
+        let problem = LivenessViolation::Unavailable { subject: location.topic.to_string() };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::Unavailable, [subject.at(Offset::MAX - 1)], summary)
+            Anomaly::new(AnomalyKind::Unavailable, [subject.at(Offset::MAX - 1)], problem)
                 .reported_under(location),
         );
     };
@@ -142,7 +154,11 @@ impl Check for Liveness {
             }
         }
         for stuck in &end.unsettled {
-            findings.anomaly(Anomaly::new(AnomalyKind::Stalled, [], stuck.clone()));
+            findings.anomaly(Anomaly::new(
+                AnomalyKind::Stalled,
+                [],
+                LivenessViolation::Unsettled { pending: stuck.clone() },
+            ));
         }
     }
 }

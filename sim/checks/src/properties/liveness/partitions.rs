@@ -7,16 +7,51 @@
 //! - `brokers-unfenced` (L-P1): every running broker is registered and unfenced.
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, NodeId};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, HashChain, LogModel, Model, ModelStep, node_ids};
+use thiserror::Error;
 
-use super::{Conditions, Problem, partitions, running_host, running_nodes};
+use super::{Conditions, Unmet, partitions, running_host, running_nodes};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ConvergenceViolation {
+    #[error(
+        "{host}, leader of {log} in epoch {epoch}, still waits for the response to its proposed ISR {isr:?}"
+    )]
+    ProposalUnanswered { host: String, log: LogId, epoch: LeaderEpoch, isr: Vec<i32> },
+    #[error(
+        "{log} on broker {node} ends at offset {replica_end} {}and on its leader at offset {leader_end}",
+        if replica_end == leader_end { "with different content " } else { "" }
+    )]
+    ReplicaDiffers { log: LogId, node: NodeId, replica_end: Offset, leader_end: Offset },
+    #[error("the high watermark of {log} is {high_watermark}, expected the log end offset {end}")]
+    Uncommitted { log: LogId, high_watermark: Offset, end: Offset },
+    #[error("{log} has no running leader")]
+    NoRunningLeader { log: LogId },
+    #[error("replicas {missing:?} of {log} are running but not in the ISR")]
+    IsrNotFull { missing: Vec<i32>, log: LogId },
+    #[error("{log} on {host} is throttled and {lag} offsets behind, expected it to catch up")]
+    ThrottledFollowerLags { log: LogId, host: String, lag: i64 },
+    #[error("{log} has no eligible leader, and its {records} records cannot be read")]
+    NoEligibleLeader { log: LogId, records: u64 },
+    #[error("the reassignment of {log} is still adding replicas {adding:?} and removing {removing:?}")]
+    ReassignmentIncomplete { log: LogId, adding: Vec<i32>, removing: Vec<i32> },
+    #[error("{host} is running but has no ZooKeeper session")]
+    NoSession { host: String },
+    #[error("{host} is running but is fenced")]
+    Fenced { host: String },
+    #[error("{host} is running but has had no request from the controller since it started or registered")]
+    NotContacted { host: String },
+    #[error("{host} is running but has not registered since it last started")]
+    NotRegistered { host: String },
+}
 
 /// An ISR proposal that has had no response yet.
 #[derive(Debug, Clone)]
@@ -34,7 +69,8 @@ impl PendingProposal {
         let is_eligible = |node: &NodeId| {
             let replica = running_host(model, *node).and_then(|host| log.replica(host));
             model.is_serving(*node)
-                && replica.is_some_and(|it| !it.is_offline && it.chain.contains(&log.committed))
+                && replica
+                    .is_some_and(|replica| !replica.is_offline && replica.chain.contains(&log.committed))
         };
         !log.is_deleted && model.leader_of(log) == Some(self.host) && self.to.iter().all(is_eligible)
     }
@@ -105,13 +141,15 @@ impl Check for IsrProposalsResolve {
             let ids = node_ids(&pending.to);
             let name = model.name(pending.host);
             let id = &model.log(log).id;
-            let description = format!(
-                "{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR \
-                 {ids:?}",
-                pending.epoch
-            );
-            let problem = pending.must_resolve(model.log(log), model).then_some((pending.at, description));
-            conditions.require(Some(log), problem);
+            let problem = ConvergenceViolation::ProposalUnanswered {
+                host: name,
+                log: id.clone(),
+                epoch: pending.epoch,
+                isr: ids,
+            }
+            .into();
+            let unmet = pending.must_resolve(model.log(log), model).then_some((pending.at, problem));
+            conditions.require(Some(log), unmet);
         }
         conditions.count_met(self.resolved);
     }
@@ -122,7 +160,7 @@ impl Check for IsrProposalsResolve {
 #[derive(Debug, Default)]
 pub struct ReplicasConverge;
 
-fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Problem> {
+fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Unmet> {
     let Some(state) = &log.partition else { return Vec::new() };
     let leader =
         state.leader.and_then(|leader| running_host(model, leader)).and_then(|host| log.replica(host));
@@ -138,22 +176,22 @@ fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Proble
         if chain.contains(expected) && (is_in_flight || chain.end() == leader.end()) {
             return None;
         }
-        let how = if chain.end() == leader.end() { "with different content " } else { "" };
         let id = &log.id;
-        let own = chain.end();
+        let replica_end = chain.end();
         let expected = leader.end();
-        let description =
-            format!("{id} on broker {node} ends at offset {own} {how}and on its leader at offset {expected}");
-        Some((Instant::ZERO, description))
+        let problem =
+            ConvergenceViolation::ReplicaDiffers { log: id.clone(), node, replica_end, leader_end: expected }
+                .into();
+        Some((Instant::ZERO, problem))
     });
     let committed = log.committed.end();
     let end = expected.end();
     let uncommitted = if committed < end {
-        Some(format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id))
+        Some(ConvergenceViolation::Uncommitted { log: log.id.clone(), high_watermark: committed, end }.into())
     } else {
         None
     };
-    replicas.chain(uncommitted.map(|description| Some((Instant::ZERO, description)))).collect()
+    replicas.chain(uncommitted.map(|problem| Some((Instant::ZERO, problem)))).collect()
 }
 
 impl Check for ReplicasConverge {
@@ -164,8 +202,8 @@ impl Check for ReplicasConverge {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let mut conditions = Conditions { end, model, findings };
         for (index, log) in partitions(model) {
-            for problem in replica_problems(log, end, model) {
-                conditions.require_within(Duration::ZERO, Some(index), problem);
+            for unmet in replica_problems(log, end, model) {
+                conditions.require_within(Duration::ZERO, Some(index), unmet);
             }
         }
     }
@@ -180,17 +218,17 @@ impl Check for ReplicasConverge {
 #[derive(Debug, Default)]
 pub struct IsrFull;
 
-fn check_isr_full(log: &LogModel, model: &Model) -> Option<String> {
+fn check_isr_full(log: &LogModel, model: &Model) -> Option<ConvergenceViolation> {
     let state = log.partition.as_ref()?;
     if state.leader.and_then(|leader| running_host(model, leader)).is_none() {
-        return Some(format!("{} has no running leader", log.id));
+        return Some(ConvergenceViolation::NoRunningLeader { log: log.id.clone() });
     }
     let is_missing = |node: &&NodeId| model.is_node_running(**node) && !state.isr.contains(node);
     let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
     if missing.is_empty() {
         return None;
     }
-    Some(format!("replicas {missing:?} of {} are running but not in the ISR", log.id))
+    Some(ConvergenceViolation::IsrNotFull { missing, log: log.id.clone() })
 }
 
 impl Check for IsrFull {
@@ -205,17 +243,16 @@ impl Check for IsrFull {
         for follower in model.followers_not_catching_up() {
             let offsets = model.missing_offsets(&follower);
             let log = model.log(follower.log);
-            let summary = format!(
-                "{} on {} is throttled and {} offsets behind, expected it to catch up",
-                log.id,
-                model.name(follower.follower),
-                offsets.end - offsets.start
-            );
+            let problem = ConvergenceViolation::ThrottledFollowerLags {
+                log: log.id.clone(),
+                host: model.name(follower.follower),
+                lag: offsets.end - offsets.start,
+            };
             let scope = Subject::Replica(follower.log, follower.follower).over(offsets.clone());
             let records = (offsets.end - offsets.start).unsigned_abs();
             findings.count_comparison(1);
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Lagging, [scope], summary)
+                Anomaly::new(AnomalyKind::Lagging, [scope], problem)
                     .at(follower.log, offsets)
                     .with_record_count(records),
             );
@@ -231,16 +268,15 @@ impl Check for IsrFull {
             if let records @ 1.. =
                 log.leaderless.as_ref().map_or(0, |_| log.committed.count_data_records(first, last))
             {
-                let summary =
-                    format!("{} has no eligible leader, and its {records} records cannot be read", log.id);
+                let problem = ConvergenceViolation::NoEligibleLeader { log: log.id.clone(), records };
                 conditions.findings.anomaly(
-                    Anomaly::new(AnomalyKind::Lost, scopes, summary)
+                    Anomaly::new(AnomalyKind::Lost, scopes, problem)
                         .at(index, first..last)
                         .with_record_count(records),
                 );
             } else {
-                let problem = check_isr_full(log, model).map(|description| (Instant::ZERO, description));
-                conditions.require_within(Duration::ZERO, Some(index), problem);
+                let unmet = check_isr_full(log, model).map(|problem| (Instant::ZERO, problem.into()));
+                conditions.require_within(Duration::ZERO, Some(index), unmet);
             }
         }
     }
@@ -277,13 +313,11 @@ impl Check for ReassignmentCompletes {
             let (adding, removing) = partition
                 .as_ref()
                 .map_or_else(Default::default, |state| (node_ids(&state.adding), node_ids(&state.removing)));
-            let problem = Some((
+            let unmet = Some((
                 *since,
-                format!(
-                    "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
-                ),
+                ConvergenceViolation::ReassignmentIncomplete { log: id.clone(), adding, removing }.into(),
             ));
-            conditions.require(Some(log), problem);
+            conditions.require(Some(log), unmet);
         }
         conditions.count_met(self.completed);
     }
@@ -307,18 +341,16 @@ impl Check for BrokersUnfenced {
                 conditions.count_met(1);
                 continue;
             }
-            let state = match model.cluster().broker(node) {
+            let host = model.name(host);
+            let problem = match model.cluster().broker(node) {
                 Some(broker) if broker.is_fenced && model.cluster().is_zookeeper_mode() => {
-                    "has no ZooKeeper session"
+                    ConvergenceViolation::NoSession { host }
                 }
-                Some(broker) if broker.is_fenced => "is fenced",
-                Some(_) if model.cluster().is_zookeeper_mode() => {
-                    "has had no request from the controller since it started or registered"
-                }
-                _ => "has not registered since it last started",
+                Some(broker) if broker.is_fenced => ConvergenceViolation::Fenced { host },
+                Some(_) if model.cluster().is_zookeeper_mode() => ConvergenceViolation::NotContacted { host },
+                _ => ConvergenceViolation::NotRegistered { host },
             };
-            conditions
-                .require(None, Some((Instant::ZERO, format!("{} is running but {state}", model.name(host)))));
+            conditions.require(None, Some((Instant::ZERO, problem.into())));
         }
     }
 }

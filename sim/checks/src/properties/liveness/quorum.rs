@@ -7,15 +7,39 @@
 use std::collections::VecDeque;
 
 use broker::collections::VecMap;
-use broker::ids::{NodeId, Offset};
+use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole};
 use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, Model, ModelStep, QuorumState, node_ids};
+use thiserror::Error;
 
 use super::{Conditions, GRACE_PERIOD, running_nodes};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum QuorumConvergenceViolation {
+    #[error("the metadata quorum has no leader in its newest epoch {newest_epoch}")]
+    NoLeader { newest_epoch: LeaderEpoch },
+    #[error(
+        "{host} is {role:?} in quorum epoch {epoch}, expected it to follow the leader of epoch \
+         {newest_epoch}"
+    )]
+    NotFollowing { host: String, role: QuorumRole, epoch: LeaderEpoch, newest_epoch: LeaderEpoch },
+    #[error("the leader of the quorum in epoch {newest_epoch} is not the active controller")]
+    LeaderNotActive { newest_epoch: LeaderEpoch },
+    #[error("the voter set {voters:?} at offset {offset} is not committed")]
+    VoterSetUncommitted { voters: Vec<i32>, offset: Offset },
+    #[error("{host} has the voter set {voters:?}, expected {expected:?}")]
+    VoterSetDiffers { host: String, voters: Vec<i32>, expected: Vec<i32> },
+    #[error(
+        "{host} has metadata only up to offset {high_watermark}, although offset {wanted} was committed \
+         long before"
+    )]
+    MetadataBehind { host: String, high_watermark: Offset, wanted: Offset },
+}
 
 /// Checks that at the end a running node leads the metadata quorum in the newest known epoch, and every other
 /// running voter follows it. Source: L-Q1, L-Q4, VK 853, VK 996 `EventuallyLeaderElected` and `NotStuckInProspective`.
@@ -37,23 +61,24 @@ impl Check for QuorumLeaderElected {
             quorum_state.role == QuorumRole::Leader && quorum_state.epoch == newest
         };
         let Some(leader) = quorum_states.iter().find(is_leader) else {
-            let description = format!("the metadata quorum has no leader in its newest epoch {newest}");
-            return conditions.require(None, Some((Instant::ZERO, description)));
+            let problem = QuorumConvergenceViolation::NoLeader { newest_epoch: newest }.into();
+            return conditions.require(None, Some((Instant::ZERO, problem)));
         };
         for host in &voters {
             let Some(quorum_state) = model.quorum_state(*host) else { continue };
             let follows_leader = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
             let name = model.name(*host);
-            let description = format!(
-                "{name} is {:?} in quorum epoch {}, expected it to follow the leader of epoch {newest}",
-                quorum_state.role, quorum_state.epoch
-            );
-            conditions.require(None, (!follows_leader).then_some((quorum_state.since, description)));
+            let problem = QuorumConvergenceViolation::NotFollowing {
+                host: name,
+                role: quorum_state.role,
+                epoch: quorum_state.epoch,
+                newest_epoch: newest,
+            }
+            .into();
+            conditions.require(None, (!follows_leader).then_some((quorum_state.since, problem)));
         }
-        let inactive = (
-            leader.since,
-            format!("the leader of the quorum in epoch {newest} is not the active controller"),
-        );
+        let inactive =
+            (leader.since, QuorumConvergenceViolation::LeaderNotActive { newest_epoch: newest }.into());
         conditions.require(None, model.cluster().kraft_controller().is_none().then_some(inactive));
     }
 }
@@ -70,7 +95,7 @@ struct VoterSetView {
 /// node that knows a voter set knows this one. Source: L-Q3, KIP-853, VK 853 `ReconfigurationNotStuck`.
 #[derive(Debug, Default)]
 pub struct VoterChangesComplete {
-    known: VecMap<HostId, VoterSetView>,
+    views: VecMap<HostId, VoterSetView>,
     has_changed: bool,
 }
 
@@ -86,11 +111,11 @@ impl Check for VoterChangesComplete {
                 Observation::VotersKnown { offset, voters } | Observation::VotersChanged { offset, voters },
             ) => {
                 let now = VoterSetView { offset: *offset, voters: voters.clone(), since: event.at };
-                let before = self.known.insert(host, now);
+                let before = self.views.insert(host, now);
                 self.has_changed |= before.is_some_and(|before| before.voters != *voters);
             }
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
-                self.known.remove(&host);
+                self.views.remove(&host);
             }
             _ => {}
         }
@@ -101,21 +126,25 @@ impl Check for VoterChangesComplete {
         if !self.has_changed {
             return;
         }
-        let known = || self.known.iter().filter(|(host, _)| model.is_running(**host));
-        let Some((_, newest)) = known().max_by_key(|(_, known)| known.offset) else { return };
+        let running = || self.views.iter().filter(|(host, _)| model.is_running(**host));
+        let Some((_, newest)) = running().max_by_key(|(_, view)| view.offset) else { return };
         let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
-        let open = format!(
-            "the voter set {:?} at offset {} is not committed",
-            node_ids(&newest.voters),
-            newest.offset
-        );
-        conditions.require(None, (newest.offset >= committed).then_some((newest.since, open)));
-        for (host, known) in known() {
+        let uncommitted = QuorumConvergenceViolation::VoterSetUncommitted {
+            voters: node_ids(&newest.voters),
+            offset: newest.offset,
+        }
+        .into();
+        conditions.require(None, (newest.offset >= committed).then_some((newest.since, uncommitted)));
+        for (host, view) in running() {
             let name = model.name(*host);
-            let own = node_ids(&known.voters);
-            let description =
-                format!("{name} has the voter set {own:?}, expected {:?}", node_ids(&newest.voters));
-            conditions.require(None, (known.voters != newest.voters).then_some((newest.since, description)));
+            let voters = node_ids(&view.voters);
+            let problem = QuorumConvergenceViolation::VoterSetDiffers {
+                host: name,
+                voters,
+                expected: node_ids(&newest.voters),
+            }
+            .into();
+            conditions.require(None, (view.voters != newest.voters).then_some((newest.since, problem)));
         }
     }
 }
@@ -163,11 +192,10 @@ impl Check for MetadataConverges {
                 continue;
             }
             let name = model.name(host);
-            let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
-            let description = format!(
-                "{name} has metadata only up to offset {known}, although offset {wanted} was committed long before"
-            );
-            conditions.require(Some(index), (known < wanted).then_some((Instant::ZERO, description)));
+            let high_watermark = log.replica(host).map_or(0, |replica| replica.high_watermark);
+            let problem =
+                QuorumConvergenceViolation::MetadataBehind { host: name, high_watermark, wanted }.into();
+            conditions.require(Some(index), (high_watermark < wanted).then_some((Instant::ZERO, problem)));
         }
     }
 }

@@ -4,15 +4,53 @@
 //! - `acked-when-committed` (REP-10): a write with `acks=all` is acknowledged only after it is committed.
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::time::Instant;
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::{Absence, AckedBatch, Departure, UnplacedRecords};
 use state::{ContributingEvent, EndOfRun, LogModel, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum AckViolation {
+    #[error("{partition} lacks {count} records that were {} at {at}", how_written(*acks))]
+    Absent { partition: TopicPartition, count: u64, acks: Acks, at: Instant },
+    #[error(
+        "{records} acknowledged records of {partition} were deleted, but no request or retention rule \
+         covers them"
+    )]
+    Deleted { records: u64, partition: TopicPartition },
+    #[error(
+        "{records} acknowledged {} not in the log of {host}, the leader of epoch {epoch}: \
+         {partition}@{from}{}",
+        if *records == 1 { "record is" } else { "records are" },
+        if *records == 1 { String::new() } else { format!(" to @{}", to - 1) }
+    )]
+    NotOnLeader {
+        records: u64,
+        host: String,
+        epoch: LeaderEpoch,
+        partition: TopicPartition,
+        from: Offset,
+        to: Offset,
+    },
+    #[error(
+        "{partition}: an acks=all write was acknowledged up to offset {last}, but only offsets below \
+         {max_high_watermark} were ever committed"
+    )]
+    AckedUncommitted { partition: TopicPartition, last: Offset, max_high_watermark: Offset },
+}
+
+/// Returns how records came to count as written without an offset.
+fn how_written(acks: Acks) -> &'static str {
+    if acks == Acks::None { "produced with acks=0" } else { "acknowledged without an offset" }
+}
 
 /// Checks that every acknowledged record is in the log of each later leader, at the acknowledged offset, and
 /// in the final leader's log. Source: H-1, P-13, KIP-101.
@@ -59,7 +97,10 @@ fn report(departures: &[Departure], event: &TraceEvent, model: &Model, findings:
         let weak = weak.chunk_by(|batch, next| batch.first().load() == next.first().load());
         let is_alone = |batch: &AckedBatch| {
             !is_forked(batch)
-                && model.config().producer_of(batch.first()).is_some_and(|own| own.reuses_sequences())
+                && model
+                    .config()
+                    .producer_of(batch.first())
+                    .is_some_and(|producer| producer.reuses_sequences())
         };
         let is_alike = |batch: &AckedBatch, next: &AckedBatch| {
             is_forked(batch) == is_forked(next) && !is_alone(batch) && !is_alone(next)
@@ -88,16 +129,12 @@ pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Fi
                 "records that were acknowledged without an offset may have been deleted or compacted unread",
             ),
             Absence::Lost => {
-                let how = if acks == Acks::None {
-                    "produced with acks=0"
-                } else {
-                    "acknowledged without an offset"
-                };
+                let how = how_written(acks);
                 let first = evidence.entry(log).or_insert_with(|| {
                     ContributingEvent::at(event, at, format!("records for {partition} are {how}"))
                 });
-                let summary = format!("{partition} lacks {count} records that were {how} at {at}");
-                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
+                let problem = AckViolation::Absent { partition, count, acks, at };
+                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], problem);
                 findings.anomaly(
                     anomaly.in_log(log).since(event).with_record_count(count).with_evidence([first.clone()]),
                 );
@@ -128,10 +165,8 @@ fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> An
     let (from, to, records) = extent(batches);
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
-    let summary = format!(
-        "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"
-    );
-    Anomaly::of_offsets(kind, Subject::Log, log, from..to, summary).with_record_count(records)
+    let problem = AckViolation::Deleted { records, partition: partition.clone() };
+    Anomaly::of_offsets(kind, Subject::Log, log, from..to, problem).with_record_count(records)
 }
 
 /// Returns the anomaly for batches that the leader on `host` does not have.
@@ -141,12 +176,15 @@ fn missing(lost: &[AckedBatch], log: usize, host: HostId, event: &TraceEvent, mo
     let (from, to, records) = extent(lost);
     let value = lost[0].first();
     let AckedBatch { ref offsets, is_acks_all, acked: (acked, at), .. } = lost[0];
-    let (are, last) =
-        if records == 1 { ("record is", String::new()) } else { ("records are", format!(" to @{}", to - 1)) };
     let partition = &id.partition;
-    let summary = format!(
-        "{records} acknowledged {are} not in the log of {name}, the leader of epoch {epoch}: {partition}@{from}{last}"
-    );
+    let problem = AckViolation::NotOnLeader {
+        records,
+        host: name.clone(),
+        epoch: *epoch,
+        partition: partition.clone(),
+        from,
+        to,
+    };
     let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
     let mut scopes: Vec<Scope> = Vec::new();
     if is_acks_all {
@@ -164,7 +202,7 @@ fn missing(lost: &[AckedBatch], log: usize, host: HostId, event: &TraceEvent, mo
         ContributingEvent::event(event, format!("{name} leads epoch {epoch}"))
     };
     let anomaly =
-        Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).with_record_count(records);
+        Anomaly::new(AnomalyKind::Lost, scopes, problem).at(log, from..to).with_record_count(records);
     let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
     Anomaly { is_harm: !is_acks_all, ..anomaly.since(acked).seen_by(producer).with_evidence([evidence]) }
 }
@@ -195,11 +233,12 @@ impl Check for AckedWhenCommitted {
         let end = base + values.len() as i64;
         let max_high_watermark = model.log(index).max_high_watermark;
         if end > max_high_watermark {
-            let summary = format!(
-                "{partition}: an acks=all write was acknowledged up to offset {}, but only offsets below {max_high_watermark} were ever committed",
-                end - 1
-            );
-            findings.report_offsets(event, model, Some(index), summary, max_high_watermark.max(*base)..end);
+            let problem = AckViolation::AckedUncommitted {
+                partition: partition.clone(),
+                last: end - 1,
+                max_high_watermark,
+            };
+            findings.report_offsets(event, model, Some(index), problem, max_high_watermark.max(*base)..end);
         }
     }
 }

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{Offset, ProducerId};
+use broker::ids::{LogId, Offset, ProducerId};
 use broker::time::Instant;
 use broker::trace::{Observation, RecordKind};
 use plan::HostId;
@@ -17,21 +17,52 @@ use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::ranges::RangeSet;
 use state::{EndOfRun, Model, ModelStep, RecordStatus};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest, Problem, Violation};
 
-/// Returns the violation of a log cleaner that did `description` with the record at `offset`.
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum CompactionViolation {
+    #[error("was removed by a cleaning pass that extends above the high watermark")]
+    AboveHighWatermark,
+    #[error("was removed, although it is the latest committed value of its key")]
+    LatestValueRemoved,
+    #[error("was removed, although it is a tombstone whose key still has an older value")]
+    NeededTombstoneRemoved,
+    #[error("was removed, although its transaction is still open")]
+    OpenTransactionRemoved,
+    #[error("was removed, although it is the marker of a transaction that still has records")]
+    NeededMarkerRemoved,
+    #[error("is out of order or differs from the original record")]
+    RecordChanged,
+    #[error(
+        "is a tombstone that was removed {early_ms} ms earlier than delete.retention.ms={retention_ms} \
+         allows"
+    )]
+    TombstoneRemovedEarly { early_ms: i64, retention_ms: i64 },
+    #[error(
+        "a consumer of {log} missed the deletion of a key: the tombstone at offset {offset} was compacted \
+         away before it was read"
+    )]
+    DeletionMissed { log: LogId, offset: Offset },
+    #[error("is removed at an age of {age_ms} ms, expected at least min.compaction.lag.ms={lag_ms}")]
+    RemovedTooYoung { age_ms: i64, lag_ms: i64 },
+}
+
+/// Returns the violation of a log cleaner that mishandled the record at `offset`.
 fn cleaner_violation(
     event: &TraceEvent,
     model: &Model,
     log: usize,
     offset: Offset,
-    description: &str,
+    problem: CompactionViolation,
 ) -> Violation {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
-    let summary = format!("{name} compacted {}: offset {offset} {description}", model.log(log).id);
-    Violation::detected_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
+    let subject = format!("{name} compacted {}: offset {offset}", model.log(log).id);
+    let problem = Problem::by(subject, problem);
+    Violation::detected_at(event, model, Some(log), problem).with_offsets(offset, offset + 1)
 }
 
 /// Checks that a `read_committed` consumer that starts at offset 0 builds the same table of keys and values
@@ -83,29 +114,27 @@ impl Check for CompactionKeepsLatest {
                 }
                 continue;
             }
-            let description = if pass.to > log.max_high_watermark {
-                "was removed by a cleaning pass that extends above the high watermark"
+            let problem = if pass.to > log.max_high_watermark {
+                CompactionViolation::AboveHighWatermark
             } else {
                 match (status, record.kind) {
                     (RecordStatus::Latest, RecordKind::Value { .. }) => {
-                        "was removed, although it is the latest committed value of its key"
+                        CompactionViolation::LatestValueRemoved
                     }
                     (RecordStatus::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
-                        "was removed, although it is a tombstone whose key still has an older value"
+                        CompactionViolation::NeededTombstoneRemoved
                     }
-                    (RecordStatus::InOpenTransaction, _) => {
-                        "was removed, although its transaction is still open"
-                    }
+                    (RecordStatus::InOpenTransaction, _) => CompactionViolation::OpenTransactionRemoved,
                     _ => {
                         if is_needed {
-                            "was removed, although it is the marker of a transaction that still has records"
+                            CompactionViolation::NeededMarkerRemoved
                         } else {
                             continue;
                         }
                     }
                 }
             };
-            findings.violation(cleaner_violation(event, model, index, record.offset, description));
+            findings.violation(cleaner_violation(event, model, index, record.offset, problem));
         }
     }
 }
@@ -132,7 +161,7 @@ impl Check for OrderKept {
                 model,
                 index,
                 unexpected.offset,
-                "is out of order or differs from the original record",
+                CompactionViolation::RecordChanged,
             ));
         }
     }
@@ -217,10 +246,8 @@ impl TombstonesSeen {
             let early_ms = retention_ms
                 .saturating_sub(model.wall_clock_since(host, pass.began).end() - start_ms.unwrap_or(0) + 1);
             if early_ms > 0 {
-                let description = format!(
-                    "is a tombstone that was removed {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
-                );
-                findings.violation(cleaner_violation(event, model, index, record.offset, &description));
+                let problem = CompactionViolation::TombstoneRemovedEarly { early_ms, retention_ms };
+                findings.violation(cleaner_violation(event, model, index, record.offset, problem));
             } else if !model.config().has_external_clients {
                 self.expired.insert((index, key, record.offset));
             }
@@ -253,14 +280,11 @@ impl Check for TombstonesSeen {
                     && earlier.find(|((.., at), _)| read.contains(*at)).is_some_and(|(_, is_value)| *is_value)
             };
             if self.read.iter().any(|((log, _), read)| *log == index && keeps_key(read)) {
-                let summary = format!(
-                    "a consumer of {} missed the deletion of a key: the tombstone at offset {offset} was \
-                     compacted away before it was read",
-                    model.log(index).id
-                );
+                let problem =
+                    CompactionViolation::DeletionMissed { log: model.log(index).id.clone(), offset };
                 let scope = Subject::Tombstones(index).at(offset);
                 findings.anomaly(
-                    Anomaly::new(AnomalyKind::Unread, [scope], summary).at(index, offset..offset + 1),
+                    Anomaly::new(AnomalyKind::Unread, [scope], problem).at(index, offset..offset + 1),
                 );
             }
         }
@@ -299,10 +323,8 @@ impl Check for CompactionLag {
             findings.count_comparison(1);
             let age_ms = model.max_wall_clock_ms(host).saturating_sub(batch.max_timestamp);
             if age_ms < lag_ms {
-                let description = format!(
-                    "is removed at an age of {age_ms} ms, expected at least min.compaction.lag.ms={lag_ms}"
-                );
-                findings.violation(cleaner_violation(event, model, index, record.offset, &description));
+                let problem = CompactionViolation::RemovedTooYoung { age_ms, lag_ms };
+                findings.violation(cleaner_violation(event, model, index, record.offset, problem));
             }
         }
     }

@@ -7,8 +7,25 @@ use plan::HostId;
 use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum FlushViolation {
+    #[error(
+        "{partition}: {host} acknowledged {unsynced} unsynced record(s), expected at most {allowed} with \
+         flush.messages={flush_messages}"
+    )]
+    AckedUnsynced {
+        partition: TopicPartition,
+        host: String,
+        unsynced: i64,
+        allowed: i64,
+        flush_messages: i64,
+    },
+}
 
 /// The index of a log, and the host of one of its replicas.
 type ReplicaKey = (usize, HostId);
@@ -86,12 +103,14 @@ impl FlushedBeforeAck {
         if model.has_inherited_logs {
             findings.skip(1, "an earlier run may have changed flush.messages");
         } else if self.reported.insert(log) {
-            let summary = format!(
-                "{}: {} acknowledged {unsynced} unsynced record(s), expected at most {allowed} with flush.messages={flush_messages}",
-                model.log(log).id.partition,
-                model.name(host)
-            );
-            findings.report_offsets(event, model, Some(log), summary, from..end);
+            let problem = FlushViolation::AckedUnsynced {
+                partition: model.log(log).id.partition.clone(),
+                host: model.name(host),
+                unsynced,
+                allowed,
+                flush_messages,
+            };
+            findings.report_offsets(event, model, Some(log), problem, from..end);
         }
     }
 }

@@ -5,15 +5,40 @@
 //! - `log-bounds` (P-8): log start offset <= high watermark <= log end offset, and logs have no gaps.
 
 use broker::collections::VecSet;
-use broker::ids::{LeaderEpoch, Offset};
+use broker::ids::{LeaderEpoch, LogId, Offset};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
 use state::{LogModel, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum MatchingViolation {
+    #[error("the log of {log} on {host} diverges from the log of the leader of that epoch")]
+    DivergesFromLeader { log: LogId, host: String },
+    #[error("the log of {log} on {host} diverges from the committed log below its high watermark")]
+    DivergesFromCommitted { log: LogId, host: String },
+    #[error("the leader's high watermark of {log} decreased from {from} to {to} within epoch {epoch}")]
+    HighWatermarkDecreased { log: LogId, from: Offset, to: Offset, epoch: LeaderEpoch },
+    #[error(
+        "the leader's high watermark of {log} is {to} in epoch {epoch}, although offsets below {committed} \
+         were already committed"
+    )]
+    HighWatermarkBelowCommitted { log: LogId, to: Offset, epoch: LeaderEpoch, committed: Offset },
+    #[error("high watermark {high_watermark} of {log} is outside the log's offsets {log_start}..={log_end}")]
+    HighWatermarkOutsideLog { high_watermark: Offset, log: LogId, log_start: Offset, log_end: Offset },
+    #[error("the log start offset of {log} advanced to {to}, above its high watermark {high_watermark}")]
+    LogStartAboveHighWatermark { log: LogId, to: Offset, high_watermark: Offset },
+    #[error("batch {base}..={last_offset} was appended to {log}, whose log end offset is {end}")]
+    BatchNotAtLogEnd { base: Offset, last_offset: Offset, log: LogId, end: Offset },
+    #[error("a batch of leader epoch {leader_epoch} was appended after one of epoch {newer} in {log}")]
+    OlderEpochAppended { leader_epoch: LeaderEpoch, newer: LeaderEpoch, log: LogId },
+}
 
 /// Checks that each batch that a replica appends, and everything below it, matches the log of the leader of
 /// the batch's epoch (P-6), and that below its high watermark a replica matches the committed log (P-5).
@@ -44,11 +69,9 @@ impl Check for LogMatching {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
-        let (agrees, reference) = match observation {
-            Observation::Appended { .. } => (step.matches_leader, "the log of the leader of that epoch"),
-            Observation::HighWatermark { .. } => {
-                (agrees_below_high_watermark(log, host), "the committed log below its high watermark")
-            }
+        let (agrees, is_append) = match observation {
+            Observation::Appended { .. } => (step.matches_leader, true),
+            Observation::HighWatermark { .. } => (agrees_below_high_watermark(log, host), false),
             _ => return,
         };
         let Some(agrees) = agrees else { return };
@@ -59,7 +82,11 @@ impl Check for LogMatching {
         }
         let common = replica.chain.divergence_offset(&log.committed);
         let name = model.name(host);
-        let summary = format!("the log of {} on {name} diverges from {reference}", log.id);
+        let problem = if is_append {
+            MatchingViolation::DivergesFromLeader { log: log.id.clone(), host: name }
+        } else {
+            MatchingViolation::DivergesFromCommitted { log: log.id.clone(), host: name }
+        };
         if step.matches_leader.is_none() {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
             findings.anomaly(Anomaly::of_offsets(
@@ -67,10 +94,10 @@ impl Check for LogMatching {
                 Subject::Branch,
                 index,
                 offsets,
-                summary,
+                problem,
             ));
         } else if self.reported.insert((index, host)) {
-            findings.report_offsets(event, model, Some(index), summary, common..replica.chain.end());
+            findings.report_offsets(event, model, Some(index), problem, common..replica.chain.end());
         }
     }
 }
@@ -122,23 +149,29 @@ impl Check for TrueHighWatermarkMonotone {
         // In ZooKeeper mode a restarted leader can continue its epoch, from its checkpointed high watermark.
         let has_resumed = model.cluster().is_zookeeper_broker(host) && log.takeover.event > before.event;
         let is_same_term = before.by == now.by && before.epoch == now.epoch && !has_resumed;
-        let description = if is_same_term && *to < before.high_watermark {
-            format!("decreased from {} to {to} within epoch {}", before.high_watermark, now.epoch)
+        let problem = if is_same_term && *to < before.high_watermark {
+            MatchingViolation::HighWatermarkDecreased {
+                log: log.id.clone(),
+                from: before.high_watermark,
+                to: *to,
+                epoch: now.epoch,
+            }
         } else if is_applied && *to < committed {
-            format!(
-                "is {to} in epoch {}, although offsets below {committed} were already committed",
-                now.epoch
-            )
+            MatchingViolation::HighWatermarkBelowCommitted {
+                log: log.id.clone(),
+                to: *to,
+                epoch: now.epoch,
+                committed,
+            }
         } else {
             return;
         };
         if self.reported.insert((index, now.epoch)) {
-            let summary = format!("the leader's high watermark of {} {description}", log.id);
             findings.report_offsets(
                 event,
                 model,
                 Some(index),
-                summary,
+                problem,
                 *to..committed.max(before.high_watermark),
             );
         }
@@ -162,9 +195,12 @@ impl Check for LogBounds {
             | Observation::LogOpened { log, high_watermark: to, log_start, log_end, .. } => {
                 let is_in = log_start <= to && to <= log_end;
                 let problem = if !is_in {
-                    Some(format!(
-                        "high watermark {to} of {log} is outside the log's offsets {log_start}..={log_end}"
-                    ))
+                    Some(MatchingViolation::HighWatermarkOutsideLog {
+                        high_watermark: *to,
+                        log: log.clone(),
+                        log_start: *log_start,
+                        log_end: *log_end,
+                    })
                 } else {
                     None
                 };
@@ -174,9 +210,11 @@ impl Check for LogBounds {
                 let replica = step.log.zip(event.host).and_then(|(at, host)| model.log(at).replica(host));
                 let high_watermark = replica.map_or(*to, |replica| replica.high_watermark);
                 let problem = if *to > high_watermark {
-                    Some(format!(
-                        "the log start offset of {log} advanced to {to}, above its high watermark {high_watermark}"
-                    ))
+                    Some(MatchingViolation::LogStartAboveHighWatermark {
+                        log: log.clone(),
+                        to: *to,
+                        high_watermark,
+                    })
                 } else {
                     None
                 };
@@ -186,17 +224,18 @@ impl Check for LogBounds {
                 let Some((end, epoch)) = step.appended_at else { return };
                 let base = batch.base_offset;
                 let problem = if base != end || batch.last_offset < base {
-                    Some(format!(
-                        "batch {base}..={} was appended to {log}, whose log end offset is {end}",
-                        batch.last_offset
-                    ))
+                    Some(MatchingViolation::BatchNotAtLogEnd {
+                        base,
+                        last_offset: batch.last_offset,
+                        log: log.clone(),
+                        end,
+                    })
                 } else {
                     let newer = epoch.filter(|epoch| *epoch > batch.leader_epoch);
-                    newer.map(|newer| {
-                        format!(
-                            "a batch of leader epoch {} was appended after one of epoch {newer} in {log}",
-                            batch.leader_epoch
-                        )
+                    newer.map(|newer| MatchingViolation::OlderEpochAppended {
+                        leader_epoch: batch.leader_epoch,
+                        newer,
+                        log: log.clone(),
                     })
                 };
                 ((base, batch.last_offset), problem)
@@ -204,8 +243,8 @@ impl Check for LogBounds {
             _ => return,
         };
         findings.count_comparison(1);
-        if let Some(summary) = problem {
-            findings.report_offsets(event, model, step.log, summary, offsets.0..offsets.1 + 1);
+        if let Some(problem) = problem {
+            findings.report_offsets(event, model, step.log, problem, offsets.0..offsets.1 + 1);
         }
     }
 }

@@ -52,7 +52,7 @@ impl Reference {
             }
             let mut below =
                 log.iter().zip(&self.committed).filter(|(batch, _)| batch.last_offset < high_watermark);
-            self.has_violation |= below.any(|(own, committed)| own != committed);
+            self.has_violation |= below.any(|(batch, committed)| batch != committed);
         }
     }
 }
@@ -113,9 +113,10 @@ fn history(seed: u64, corrupt_one_in: u64) -> (bool, bool) {
             _ => {
                 // Elect another leader. Each replica truncates what that leader lacks (KIP-101).
                 leader = (leader + 1) % 3;
-                let own = reference.logs[leader].clone();
+                let leader_log = reference.logs[leader].clone();
                 for host in 0..3 {
-                    let same = reference.logs[host].iter().zip(&own).take_while(|(a, b)| a == b).count();
+                    let same =
+                        reference.logs[host].iter().zip(&leader_log).take_while(|(a, b)| a == b).count();
                     let from = reference.end(host);
                     let is_truncated = same < reference.logs[host].len();
                     reference.logs[host].truncate(same);
@@ -125,7 +126,7 @@ fn history(seed: u64, corrupt_one_in: u64) -> (bool, bool) {
                         trace.truncate(host as u32, from, to);
                     }
                 }
-                reference.leader_logs.push(own);
+                reference.leader_logs.push(leader_log);
                 let next = epoch + 1;
                 trace.elect(Some(leader as i32), next, &[0, 1, 2]).lead(
                     leader as u32,

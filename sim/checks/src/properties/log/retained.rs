@@ -11,9 +11,31 @@ use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogStartAdvance, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest, Problem, Violation};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum RetentionViolation {
+    #[error("{log} on {host} has different content after recovery: offsets {from}..{to}")]
+    ChangedByRecovery { log: LogId, host: String, from: Offset, to: Offset },
+    #[error("{log} on {host} lost synced records: offsets {from}..{to}")]
+    SyncedRecordsLost { log: LogId, host: String, from: Offset, to: Offset },
+    #[error("{log} on {host} lost records without a power loss: offsets {from}..{to}")]
+    LostWithoutPowerLoss { log: LogId, host: String, from: Offset, to: Offset },
+    #[error("but only offsets below {committed} are committed")]
+    UncommittedDeleted { committed: Offset },
+    #[error("which no request or retention rule covers")]
+    DeletedWithoutRule,
+    #[error("earlier than retention.ms and retention.bytes allow")]
+    DeletedEarly,
+    #[error("offset {base} of {log} was reused after the records below offset {removed_end} were removed")]
+    OffsetReused { base: Offset, log: LogId, removed_end: Offset },
+    #[error("{log} still has the corrupt batch at offset {offset} after recovery")]
+    CorruptBatchKept { log: LogId, offset: Offset },
+}
 
 /// Checks that after a power loss a log is a prefix of the previous log (or of the log before an unsynced
 /// truncation) and has everything that was synced. After any other stop it is unchanged, because the page
@@ -51,20 +73,22 @@ impl Check for RecoveryIsPrefix {
         findings.count_comparison(replica.chain.batch_count() as u64);
         let end = replica.chain.end();
         let must_have = if reopened.is_power_loss { reopened.flushed } else { reopened.previous_end };
-        let (description, from, to) = if reopened.common_end < end {
-            ("has different content after recovery", reopened.common_end, end)
+        let is_changed = reopened.common_end < end;
+        let (from, to) = if is_changed {
+            (reopened.common_end, end)
         } else if reopened.unchanged_end < must_have {
-            let description = if reopened.is_power_loss {
-                "lost synced records"
-            } else {
-                "lost records without a power loss"
-            };
-            (description, reopened.unchanged_end, must_have)
+            (reopened.unchanged_end, must_have)
         } else {
             return;
         };
-        let summary = format!("{} on {} {description}: offsets {from}..{to}", log.id, model.name(host));
-        let violation = Violation::detected_at(event, model, Some(index), summary).with_offsets(from, to);
+        let problem = if is_changed {
+            RetentionViolation::ChangedByRecovery { log: log.id.clone(), host: model.name(host), from, to }
+        } else if reopened.is_power_loss {
+            RetentionViolation::SyncedRecordsLost { log: log.id.clone(), host: model.name(host), from, to }
+        } else {
+            RetentionViolation::LostWithoutPowerLoss { log: log.id.clone(), host: model.name(host), from, to }
+        };
+        let violation = Violation::detected_at(event, model, Some(index), problem).with_offsets(from, to);
         if log.id.is_metadata() {
             self.missing = Some((host, violation));
         } else {
@@ -93,12 +117,13 @@ fn removal(
     event: &TraceEvent,
     log: usize,
     &LogStartAdvance { from, to, .. }: &LogStartAdvance,
-    expected: &str,
+    problem: RetentionViolation,
     model: &Model,
 ) -> Anomaly {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
-    let summary = format!("{name} deletes offsets {from}..{to} of {}, {expected}", model.log(log).id);
-    Anomaly::of_offsets(AnomalyKind::Removed, Subject::Log, log, from..to, summary)
+    let subject = format!("{name} deletes offsets {from}..{to} of {},", model.log(log).id);
+    let problem = Problem::by(subject, problem);
+    Anomaly::of_offsets(AnomalyKind::Removed, Subject::Log, log, from..to, problem)
         .with_record_count((to - from) as u64)
 }
 
@@ -118,21 +143,15 @@ impl Check for DeletionLegal {
         }
         let committed = if is_known { log.committed.end() } else { log.max_high_watermark };
         if committed < deletion.to {
-            let expected = format!("but only offsets below {committed} are committed");
+            let problem = RetentionViolation::UncommittedDeleted { committed };
             let scopes = vec![Subject::Branch(index).over(committed..deletion.to)];
             findings.anomaly(Anomaly {
                 kind: AnomalyKind::Conflict,
                 scopes,
-                ..removal(event, index, deletion, &expected, model).with_record_count(1)
+                ..removal(event, index, deletion, problem, model).with_record_count(1)
             });
         } else if !deletion.is_by_retention {
-            findings.anomaly(removal(
-                event,
-                index,
-                deletion,
-                "which no request or retention rule covers",
-                model,
-            ));
+            findings.anomaly(removal(event, index, deletion, RetentionViolation::DeletedWithoutRule, model));
         }
     }
 }
@@ -154,13 +173,7 @@ impl Check for RetentionLegal {
             return;
         };
         findings.count_comparison((deletion.to - deletion.from) as u64);
-        findings.anomaly(removal(
-            event,
-            log,
-            deletion,
-            "earlier than retention.ms and retention.bytes allow",
-            model,
-        ));
+        findings.anomaly(removal(event, log, deletion, RetentionViolation::DeletedEarly, model));
     }
 }
 
@@ -188,12 +201,9 @@ impl Check for OffsetsNeverReused {
         }
         findings.count_comparison(1);
         if base < removed_end {
-            let summary = format!(
-                "offset {base} of {} was reused after the records below offset {removed_end} were removed",
-                log.id
-            );
+            let problem = RetentionViolation::OffsetReused { base, log: log.id.clone(), removed_end };
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).at(base)], summary)
+                Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).at(base)], problem)
                     .at(index, base..removed_end),
             );
         }
@@ -229,12 +239,10 @@ impl Check for RecoveryFindsDamage {
                         .any(|kept| (kept.base_offset, kept.crc) == (batch.base_offset, batch.crc))
                     {
                         let offsets = batch.base_offset..batch.last_offset + 1;
-                        let summary = format!(
-                            "{log} still has the corrupt batch at offset {} after recovery",
-                            offsets.start
-                        );
+                        let problem =
+                            RetentionViolation::CorruptBatchKept { log: log.clone(), offset: offsets.start };
                         let scope = Subject::Replica(index, host).over(offsets.clone());
-                        let anomaly = Anomaly::new(AnomalyKind::Damaged, [scope], summary);
+                        let anomaly = Anomaly::new(AnomalyKind::Damaged, [scope], problem);
                         findings.anomaly(
                             anomaly.with_record_count(offsets.clone().count() as u64).at(index, offsets),
                         );

@@ -1,14 +1,34 @@
 //! `replication-throttled` (KIP-73): a reassignment copies no faster than its throttle allows.
 
 use broker::collections::{VecMap, VecSet};
+use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use scenarios::model::Operation;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ThrottleViolation {
+    #[error(
+        "{partition}: {host} fetched again after {bytes} bytes within {} s, expected at most {limit} with a \
+         throttle of {rate} bytes/s",
+        window.as_secs()
+    )]
+    RateExceeded {
+        partition: TopicPartition,
+        host: String,
+        bytes: u64,
+        window: Duration,
+        limit: u64,
+        rate: u64,
+    },
+}
 
 /// The longest time from a leader's Fetch response to the follower's append. Source: ours.
 const DELIVERY_TIME: Duration = Duration::from_secs(1);
@@ -57,13 +77,15 @@ impl Check for ReplicationThrottled {
         findings.count_comparison(1);
         let limit = rate.saturating_mul(longest.as_secs());
         if bytes > limit && self.reported.insert(log) {
-            let summary = format!(
-                "{}: {} fetched again after {bytes} bytes within {} s, expected at most {limit} with a throttle of {rate} bytes/s",
-                model.log(log).id.partition,
-                model.name(host),
-                shortest.as_secs()
-            );
-            findings.report(event, model, Some(log), summary);
+            let problem = ThrottleViolation::RateExceeded {
+                partition: model.log(log).id.partition.clone(),
+                host: model.name(host),
+                bytes,
+                window: shortest,
+                limit,
+                rate,
+            };
+            findings.report(event, model, Some(log), problem);
         }
     }
 }

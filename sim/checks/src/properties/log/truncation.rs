@@ -1,13 +1,23 @@
 //! `truncation-legal`: a replica gives up only the records that it must.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, NodeId, Offset};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::TraceEvent;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum TruncationViolation {
+    #[error("{host} truncates {log} to offset {to}, expected it to keep what its leader {leader} has")]
+    TruncatedTooFar { host: String, log: LogId, to: Offset, leader: String },
+    #[error("{host} deletes {log}, expected it to keep a replica that is assigned to it")]
+    AssignedReplicaDeleted { host: String, log: LogId },
+}
 
 /// Checks that a replica truncates no batch that its last leader has, and that its log is deleted only after a reassignment
 /// or with its topic. An unclean election may lose whatever the new leader lacks, so that must not be more than it failed to
@@ -24,12 +34,14 @@ impl TruncationLegal {
     /// Returns the replica's last leader, if that has the batch with this end and hash, and has not fetched it since.
     fn leader_with(
         &self,
-        key @ (index, _): (usize, HostId),
-        (end, hash): (Offset, u64),
+        index: usize,
+        host: HostId,
+        end: Offset,
+        hash: u64,
         model: &Model,
     ) -> Option<HostId> {
         let log = model.log(index);
-        let epoch = self.fetch_epochs.get(&key)?;
+        let epoch = self.fetch_epochs.get(&(index, host))?;
         let leader = model.host_of(*log.leaders.get(epoch)?)?;
         let has_fetched = self.fetch_epochs.get(&(index, leader)) > Some(epoch);
         if has_fetched || !log.replica(leader)?.chain.has_hash_at(end, hash) {
@@ -59,29 +71,28 @@ impl Check for TruncationLegal {
             }
             // A leader may lack the epochs of deleted and compacted records.
             Observation::Truncated { to, .. }
-                if let Some(batch) = step.first_truncated
+                if let Some((end, hash)) = step.first_truncated
                     && *to >= log.start.max(log.compacted.end).max(log.summary.end) =>
             {
                 findings.count_comparison(1);
-                if let Some(leader) = self.leader_with((index, host), batch, model) {
-                    let summary = format!(
-                        "{} truncates {} to offset {to}, expected it to keep what its leader {} has",
-                        model.name(host),
-                        log.id,
-                        model.name(leader)
-                    );
-                    findings.report_offsets(event, model, step.log, summary, *to..batch.0);
+                if let Some(leader) = self.leader_with(index, host, end, hash, model) {
+                    let problem = TruncationViolation::TruncatedTooFar {
+                        host: model.name(host),
+                        log: log.id.clone(),
+                        to: *to,
+                        leader: model.name(leader),
+                    };
+                    findings.report_offsets(event, model, step.log, problem, *to..end);
                 }
             }
             Observation::LogDeleted { .. } if let Some(node) = model.node_of(host) => {
                 findings.count_comparison(1);
                 if state.replicas.contains(&node) && !self.reassigned.contains(&(index, node)) {
-                    let summary = format!(
-                        "{} deletes {}, expected it to keep a replica that is assigned to it",
-                        model.name(host),
-                        log.id
-                    );
-                    findings.report(event, model, step.log, summary);
+                    let problem = TruncationViolation::AssignedReplicaDeleted {
+                        host: model.name(host),
+                        log: log.id.clone(),
+                    };
+                    findings.report(event, model, step.log, problem);
                 }
             }
             _ => {}

@@ -8,8 +8,31 @@ use broker::trace::{ConfigResource, MetadataEvent, Observation, PartitionSnapsho
 use plan::trace::{EventData, TraceEvent};
 use state::cluster::Commit;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
+use crate::problem::display_or;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum CopyViolation {
+    #[error("{log} was copied as {copied:?}, expected {stored:?} as in ZooKeeper")]
+    PartitionDiffers { log: LogId, copied: Box<PartitionSnapshot>, stored: Box<PartitionSnapshot> },
+    #[error("{log} was copied, although ZooKeeper no longer has it")]
+    DeletedPartitionCopied { log: LogId },
+    #[error("the copy lacks {log}, which ZooKeeper has")]
+    PartitionMissing { log: LogId },
+    #[error("the copy was committed in several parts, expected one")]
+    NotAtomic,
+    #[error(
+        "{name} of {resource} is {} in the copy, expected {} as in ZooKeeper",
+        display_or(seen, "unset"),
+        display_or(expected, "unset")
+    )]
+    ConfigDiffers { name: String, resource: ConfigResource, seen: Option<String>, expected: Option<String> },
+    #[error("the migration state went from {before} to {state}")]
+    StateNotAdvanced { before: ZkMigrationState, state: ZkMigrationState },
+}
 
 /// The value of each dynamic config, by resource and name.
 type Configs = VecMap<(ConfigResource, String), String>;
@@ -51,7 +74,7 @@ fn apply_config(configs: &mut Configs, record: &MetadataEvent) {
 
 impl CopyComplete {
     /// Processes a record of the quorum that precedes the end of the copy.
-    fn on_copied(&mut self, record: &MetadataEvent, model: &Model) -> Option<String> {
+    fn on_copied(&mut self, record: &MetadataEvent, model: &Model) -> Option<CopyViolation> {
         apply_config(&mut self.copy.configs, record);
         let MetadataEvent::PartitionChanged { log, state, .. } = record else { return None };
         self.copy.began.get_or_insert(model.now());
@@ -61,10 +84,12 @@ impl CopyComplete {
             Some(stored) if *stored == (PartitionSnapshot { min_isr: stored.min_isr, ..state.clone() }) => {
                 None
             }
-            Some(stored) => {
-                Some(format!("{log} was copied as {state:?}, expected {stored:?} as in ZooKeeper"))
-            }
-            None => Some(format!("{log} was copied, although ZooKeeper no longer has it")),
+            Some(stored) => Some(CopyViolation::PartitionDiffers {
+                log: log.clone(),
+                copied: Box::new(state.clone()),
+                stored: Box::new(stored.clone()),
+            }),
+            None => Some(CopyViolation::DeletedPartitionCopied { log: log.clone() }),
         }
     }
 
@@ -77,28 +102,28 @@ impl CopyComplete {
         }
     }
 
-    fn on_copy_ended(&mut self, model: &Model) -> Option<String> {
+    fn on_copy_ended(&mut self, model: &Model) -> Option<CopyViolation> {
         let copy = std::mem::take(&mut self.copy);
         let mut stored = model.logs().filter(|(_, log)| log.partition.is_some());
         if let Some((_, log)) = stored.find(|(_, log)| !copy.partitions.contains(&log.id)) {
-            return Some(format!("the copy lacks {}, which ZooKeeper has", log.id));
+            return Some(CopyViolation::PartitionMissing { log: log.id.clone() });
         }
         if copy.began.is_some_and(|began| began != model.now()) {
-            return Some("the copy was committed in several parts, expected one".to_owned());
+            return Some(CopyViolation::NotAtomic);
         }
         let mut keys =
             self.configs.keys().chain(copy.configs.keys()).filter(|key| !copy.late_configs.contains(*key));
         let key @ (resource, name) = keys.find(|key| self.configs.get(*key) != copy.configs.get(*key))?;
-        let [seen, expected] =
-            [&copy.configs, &self.configs].map(|all| all.get(key).map_or("unset", |it| it));
-        Some(format!("{name} of {resource} is {seen} in the copy, expected {expected} as in ZooKeeper"))
+        let seen = copy.configs.get(key).cloned();
+        let expected = self.configs.get(key).cloned();
+        Some(CopyViolation::ConfigDiffers { name: name.clone(), resource: resource.clone(), seen, expected })
     }
 
-    fn on_state_changed(&mut self, state: ZkMigrationState, model: &Model) -> Option<String> {
+    fn on_state_changed(&mut self, state: ZkMigrationState, model: &Model) -> Option<CopyViolation> {
         let now = (model.cluster().migration().attempt(), state);
         let before = std::mem::replace(&mut self.state, now);
         if now <= before {
-            return Some(format!("the migration state went from {} to {state}", before.1));
+            return Some(CopyViolation::StateNotAdvanced { before: before.1, state });
         }
         match state {
             ZkMigrationState::PreMigration => {

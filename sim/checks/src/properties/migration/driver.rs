@@ -9,11 +9,39 @@ use broker::zookeeper_controller::migration::{DriverState, Failure, MigrationEve
 use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
+use state::cluster::MigrationBreakdown;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::zk_mode::Writes;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum DriverViolation {
+    #[error(
+        "the migration driver of {host} stopped: {failure}; expected to learn the version by an \
+         unconditional write after its takeover"
+    )]
+    ConflictBeforeFirstWrite { host: String, failure: Failure },
+    #[error(
+        "the migration driver of {host} stopped: {failure}; expected no conflict, because it wrote last and \
+         did not lose its connection"
+    )]
+    ConflictAsLastWriter { host: String, failure: Failure },
+    #[error("the migration driver of {host} stopped: {failure}; expected to keep /controller")]
+    Replaced { host: String, failure: Failure },
+    #[error("the migration broke down ({breakdown:?}), which no fault explains")]
+    BrokeDown { breakdown: MigrationBreakdown },
+    #[error(
+        "the migration driver has written nothing for {} s although changes wait, expected a write within \
+         {} s",
+        waited.as_secs(),
+        bound.as_secs()
+    )]
+    NoProgress { waited: Duration, bound: Duration },
+}
 
 /// The time for a driver to make its next write, beyond a ZooKeeper session timeout. Source: ours.
 const SLACK: Duration = Duration::from_secs(20);
@@ -54,7 +82,7 @@ impl DriverWorks {
     }
 
     /// Returns why a driver should not have failed, unless Kafka's would have failed too.
-    fn on_failure(&mut self, host: HostId, failure: Failure, model: &Model) -> Option<&'static str> {
+    fn on_failure(&mut self, host: HostId, failure: Failure, model: &Model) -> Option<DriverViolation> {
         let is_deposed = model.cluster().kraft_controller() != Some(host);
         let term = self.terms.get_mut(&host)?;
         term.has_failed = true;
@@ -63,22 +91,30 @@ impl DriverWorks {
         }
         match failure {
             Failure::VersionConflict if !term.has_written => {
-                Some("to learn the version by an unconditional write after its takeover")
+                Some(DriverViolation::ConflictBeforeFirstWrite { host: model.name(host), failure })
             }
             Failure::VersionConflict => {
                 if !term.was_disconnected && self.last_writer == Some(term.epoch) {
-                    Some("no conflict, because it wrote last and did not lose its connection")
+                    Some(DriverViolation::ConflictAsLastWriter { host: model.name(host), failure })
                 } else {
                     None
                 }
             }
-            Failure::Replaced => model.znode_fault().is_none().then_some("to keep /controller"),
+            Failure::Replaced => model
+                .znode_fault()
+                .is_none()
+                .then(|| DriverViolation::Replaced { host: model.name(host), failure }),
             // Unless the migration has broken down, the driver has read `/migration` from a server that lags.
             Failure::CopyNotRecorded => None,
         }
     }
 
-    fn on_driver_event(&mut self, host: HostId, event: &MigrationEvent, model: &Model) -> Option<String> {
+    fn on_driver_event(
+        &mut self,
+        host: HostId,
+        event: &MigrationEvent,
+        model: &Model,
+    ) -> Option<DriverViolation> {
         self.progressed_at = model.now();
         match event {
             MigrationEvent::State(DriverState::WaitForControllerQuorum) => {
@@ -87,13 +123,7 @@ impl DriverWorks {
             }
             // What it wrote before was the creation of `/migration`.
             MigrationEvent::Claimed { .. } => self.terms.get_mut(&host)?.has_written = false,
-            MigrationEvent::Failed(failure) => {
-                let name = model.name(host);
-                let expected = self.on_failure(host, *failure, model)?;
-                return Some(format!(
-                    "the migration driver of {name} stopped: {failure}; expected {expected}"
-                ));
-            }
+            MigrationEvent::Failed(failure) => return self.on_failure(host, *failure, model),
             _ => {}
         }
         None
@@ -108,8 +138,8 @@ impl Check for DriverWorks {
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         if let Some(breakdown) = model.cluster().migration().breakdown() {
-            let summary = format!("the migration broke down ({breakdown:?}), which no fault explains");
-            let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], summary).at(None, 0..0);
+            let problem = DriverViolation::BrokeDown { breakdown };
+            let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], problem).at(None, 0..0);
             findings.count_comparison(1);
             return findings.anomaly(lost.reported_under(LogId::metadata().partition).with_record_count(1));
         }
@@ -130,11 +160,12 @@ impl Check for DriverWorks {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        let migration = model.cluster().migration();
         let term = model.cluster().kraft_controller().and_then(|host| self.terms.get(&host));
-        let is_due = model.is_dual_writing()
-            && (model.cluster().migration().is_zookeeper_behind() || model.write_behind_since().is_some())
-            && term.is_some_and(|term| !term.has_failed)
-            && model.has_zookeeper_quorum();
+        let has_pending_writes = model.is_dual_writing()
+            && (migration.is_zookeeper_behind() || model.write_behind_since().is_some());
+        let is_driver_running = term.is_some_and(|term| !term.has_failed);
+        let is_due = has_pending_writes && is_driver_running && model.has_zookeeper_quorum();
         let undisturbed = if is_due { model.fault_free_since() } else { None };
         let Some(undisturbed) = undisturbed else {
             return self.progressed_at = event.at;
@@ -142,12 +173,8 @@ impl Check for DriverWorks {
         let waited = event.at - self.progressed_at.max(undisturbed);
         let bound = model.config().broker_session_timeout + SLACK;
         if waited > bound && !std::mem::replace(&mut self.is_reported, true) {
-            let summary = format!(
-                "the migration driver has written nothing for {} s although changes wait, expected a write within {} s",
-                waited.as_secs(),
-                bound.as_secs()
-            );
-            findings.report(event, model, None, summary);
+            let problem = DriverViolation::NoProgress { waited, bound };
+            findings.report(event, model, None, problem);
         }
     }
 }

@@ -3,15 +3,30 @@
 use std::collections::VecDeque;
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, NodeId, TopicPartition};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::trace::Observation;
 use broker::zookeeper_controller::ZnodeWrite;
 use broker::zookeeper_controller::znodes::{NO_LEADER, PartitionState};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::properties::zk_mode::Writes;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum DualWriteViolation {
+    #[error(
+        "{partition}: ZooKeeper got leader {leader}, epoch {leader_epoch} and ISR {isr:?} after the \
+         takeover, expected a state that the quorum has committed since the last one written"
+    )]
+    UncommittedState { partition: TopicPartition, leader: NodeId, leader_epoch: LeaderEpoch, isr: Vec<i32> },
+    #[error("/migration has offset {offset}, but the committed metadata log ends at {end}")]
+    AheadOfMetadataLog { offset: Offset, end: Offset },
+    #[error("{log}: {host} is in leader epoch {leader_epoch}, but ZooKeeper has {stored}")]
+    BrokerAheadOfZooKeeper { log: LogId, host: String, leader_epoch: LeaderEpoch, stored: LeaderEpoch },
+}
 
 /// A partition's leader, leader epoch and ISR.
 type State = (NodeId, LeaderEpoch, Vec<NodeId>);
@@ -29,23 +44,28 @@ pub struct WritesOrdered {
 }
 
 impl WritesOrdered {
-    fn on_state_written(&mut self, partition: &TopicPartition, state: &PartitionState) -> Option<String> {
+    fn on_state_written(
+        &mut self,
+        partition: &TopicPartition,
+        state: &PartitionState,
+    ) -> Option<DualWriteViolation> {
         let written = (state.leader, state.leader_epoch, state.isr.clone());
         let states = self.committed.entry(partition.clone()).or_default();
         let Some(position) = states.iter().position(|committed| *committed == written) else {
             let isr: Vec<i32> = state.isr.iter().map(|node| node.0).collect();
-            return Some(format!(
-                "{partition}: ZooKeeper got leader {}, epoch {} and ISR {isr:?} after the takeover, expected a state \
-                 that the quorum has committed since the last one written",
-                state.leader, state.leader_epoch
-            ));
+            return Some(DualWriteViolation::UncommittedState {
+                partition: partition.clone(),
+                leader: state.leader,
+                leader_epoch: state.leader_epoch,
+                isr,
+            });
         };
         states.drain(..position);
         None
     }
 
     /// Returns the result of the comparison, if the write is compared.
-    fn on_write(&mut self, write: &ZnodeWrite, model: &Model) -> Option<Option<String>> {
+    fn on_write(&mut self, write: &ZnodeWrite, model: &Model) -> Option<Option<DualWriteViolation>> {
         match write {
             ZnodeWrite::State { partition, state, .. } => {
                 self.stored.insert(partition.clone(), state.leader_epoch);
@@ -58,10 +78,7 @@ impl WritesOrdered {
             ZnodeWrite::Migration(Some(progress)) => {
                 let offset = progress.kraft_metadata_offset;
                 let end = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
-                let ahead = || {
-                    format!("/migration has offset {offset}, but the committed metadata log ends at {end}")
-                };
-                Some(if offset >= end { Some(ahead()) } else { None })
+                Some((offset >= end).then_some(DualWriteViolation::AheadOfMetadataLog { offset, end }))
             }
             _ => None,
         }
@@ -95,11 +112,13 @@ impl Check for WritesOrdered {
                 ),
                 Some(host),
             ) if model.is_dual_writing() && model.cluster().is_zookeeper_broker(host) => {
-                let name = model.name(host);
                 let stored = self.stored.get(&log.partition).copied().unwrap_or(-1);
-                let early =
-                    || format!("{log}: {name} is in leader epoch {leader_epoch}, but ZooKeeper has {stored}");
-                Some(if *leader_epoch > stored { Some(early()) } else { None })
+                Some((*leader_epoch > stored).then(|| DualWriteViolation::BrokerAheadOfZooKeeper {
+                    log: log.clone(),
+                    host: model.name(host),
+                    leader_epoch: *leader_epoch,
+                    stored,
+                }))
             }
             _ => self.writes.first_report(event).and_then(|write| self.on_write(write, model)),
         };

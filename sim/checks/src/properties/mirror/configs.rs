@@ -6,10 +6,26 @@ use plan::history::{HistoryEvent, MirrorEvent};
 use plan::trace::EventData;
 use scenarios::model::{AlterTarget, Operation};
 use state::sites::{Flow, SiteModel, TopicConfigs as Overrides};
+use thiserror::Error;
 
 use super::{SiteCheck, violation};
 use crate::Findings;
 use crate::anomaly::Anomaly;
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ConfigViolation {
+    #[error("created the copy of {topic} without {name}, which the topic overrides with {value}")]
+    OverrideMissing { topic: String, name: String, value: String },
+    #[error("created the copy of {topic} without retention.ms, expected it by use.defaults.from=source")]
+    SourceDefaultMissing { topic: String },
+    #[error("created the copy of {topic} with {replicas} replicas, expected replication.factor={factor}")]
+    WrongReplicationFactor { topic: String, replicas: usize, factor: usize },
+    #[error("created {excess}, expected only the {count} partitions of {topic}")]
+    ExcessPartition { excess: TopicPartition, count: i32, topic: String },
+    #[error("changed {name} of the copy of {topic}, which config.properties.exclude lists")]
+    ExcludedConfigChanged { name: String, topic: String },
+}
 
 /// The prefixes of the broker configs that provide the default of a topic config which is copied.
 const TOPIC_DEFAULTS: [&str; 3] = ["log.", "message.", "compression."];
@@ -52,8 +68,8 @@ struct TopicCopy<'a> {
 }
 
 impl TopicCopy<'_> {
-    fn violation(&self, at: Instant, what: String) -> Option<Anomaly> {
-        Some(violation(self.sites, self.flow, at, what))
+    fn violation(&self, at: Instant, problem: ConfigViolation) -> Option<Anomaly> {
+        Some(violation(self.sites, self.flow, at, problem))
     }
 
     /// Returns the name of each override that either topic has had.
@@ -96,9 +112,11 @@ impl TopicCopy<'_> {
             {
                 return self.violation(
                     created,
-                    format!(
-                        "created the copy of {topic} without {name}, which the topic overrides with {value}"
-                    ),
+                    ConfigViolation::OverrideMissing {
+                        topic: topic.to_owned(),
+                        name: name.clone(),
+                        value: value.to_string(),
+                    },
                 );
             }
         }
@@ -107,10 +125,8 @@ impl TopicCopy<'_> {
             && config.copies_config("retention.ms")
             && self.target.values("retention.ms", created..=created) == [None]
         {
-            let what = format!(
-                "created the copy of {topic} without retention.ms, expected it by use.defaults.from=source"
-            );
-            return self.violation(created, what);
+            let problem = ConfigViolation::SourceDefaultMissing { topic: topic.to_owned() };
+            return self.violation(created, problem);
         }
         if let Some(anomaly) = self.excess_partition() {
             return Some(anomaly);
@@ -124,9 +140,7 @@ impl TopicCopy<'_> {
         let factor = usize::try_from(config.replication_factor).ok().filter(|factor| *factor != replicas)?;
         self.violation(
             created,
-            format!(
-                "created the copy of {topic} with {replicas} replicas, expected replication.factor={factor}"
-            ),
+            ConfigViolation::WrongReplicationFactor { topic: topic.to_owned(), replicas, factor },
         )
     }
 
@@ -144,10 +158,7 @@ impl TopicCopy<'_> {
         let count = originals.map(|log| log.id.partition.partition + 1).max()?;
         let excess = TopicPartition::new(self.name, count.max(plan.first_broker_config().num_partitions));
         let (at, _) = sites.logs_of(planned.to, &excess).next()?.history.created?;
-        self.violation(
-            at,
-            format!("created {excess}, expected only the {count} partitions of {}", self.topic),
-        )
+        self.violation(at, ConfigViolation::ExcessPartition { excess, count, topic: self.topic.to_owned() })
     }
 
     /// Returns whether the source describes a config that its topic does not override as `DEFAULT_CONFIG`, so that
@@ -176,14 +187,11 @@ impl TopicCopy<'_> {
         self.names().filter(|name| !self.flow.config().copies_config(name)).find_map(|name| {
             let mut changes = self.target.history.iter().skip_while(|(_, all)| !all.contains_key(name));
             let (at, _) = changes.find(|(_, all)| {
-                !all.contains_key(name) || planned.iter().all(|own| own.get(name) != all.get(name))
+                !all.contains_key(name) || planned.iter().all(|config| config.get(name) != all.get(name))
             })?;
             self.violation(
                 *at,
-                format!(
-                    "changed {name} of the copy of {}, which config.properties.exclude lists",
-                    self.topic
-                ),
+                ConfigViolation::ExcludedConfigChanged { name: name.clone(), topic: self.topic.to_owned() },
             )
         })
     }

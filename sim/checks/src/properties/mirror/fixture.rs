@@ -60,7 +60,8 @@ impl Trace {
                 .insert(name.trim().to_owned(), value.trim_matches([' ', '\'']).to_owned());
         }
         let plan = Plan::build(&parsed, Seed(1)).unwrap();
-        let config_of = |own: &Plan| CheckerConfig { plan: own.clone(), ..crate::fixture::config() };
+        let config_of =
+            |site_plan: &Plan| CheckerConfig { plan: site_plan.clone(), ..crate::fixture::config() };
         let model =
             SiteModel::new(&plan, plan.sites.as_ref().unwrap(), plan.clusters().map(config_of).collect());
         let data = EventData::World(WorldEvent::PhaseStarted { name: "run".to_owned() });
@@ -191,7 +192,7 @@ impl Trace {
             key: None,
         });
         let target = FinalCluster {
-            logs: [(log(1).partition, held.into_iter().collect::<FinalLog>())].into_iter().collect(),
+            logs: [(log(1).partition, held.into_iter().collect::<FinalLog>())].into(),
             ..FinalCluster::default()
         };
         let mut clusters = vec![FinalCluster::default(), target];

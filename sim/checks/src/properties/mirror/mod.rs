@@ -18,6 +18,7 @@ mod tests;
 
 use std::ops::Range;
 
+use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use state::sites::{Flow, FlowPartition, Pass};
 
@@ -30,7 +31,7 @@ use state::sites::{CopiedPartition, SiteModel};
 use state::{ContributingEvent, EndOfRun, Model};
 
 use crate::anomaly::{Anomaly, AnomalyKind, RecordCount, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
 
 /// A property of several clusters.
 pub trait SiteCheck: Send {
@@ -50,18 +51,18 @@ impl<C: SiteCheck> Check for C {
     }
 }
 
-/// Returns the anomaly of the records with these indexes. `describe` gets their partition and offsets as text.
-fn of_records(
+/// Returns the anomaly of the records with these indexes. `describe` gets their partition and offsets.
+fn of_records<P: Into<Problem>>(
     kind: AnomalyKind,
     subject: Subject,
     copied: &CopiedPartition,
     records: Range<usize>,
-    describe: impl Fn(String) -> String,
+    describe: impl Fn(TopicPartition, Range<Offset>) -> P,
 ) -> Anomaly {
     let first = copied.records[records.start].offset;
     let offsets = first..first + records.len() as i64;
-    let summary = describe(crate::properties::external::describe(&copied.partition, &offsets));
-    let anomaly = Anomaly::new(kind, [subject.over(records.start as i64..records.end as i64)], summary);
+    let problem = describe(copied.partition.clone(), offsets.clone());
+    let anomaly = Anomaly::new(kind, [subject.over(records.start as i64..records.end as i64)], problem);
     Anomaly {
         record_count: RecordCount::Each,
         cluster: copied.label.clone(),
@@ -69,12 +70,12 @@ fn of_records(
     }
 }
 
-/// Returns an anomaly of a flow at this time, which no cause can explain. `what` follows the flow's name.
-fn violation(sites: &SiteModel, flow: &Flow, at: Instant, what: String) -> Anomaly {
+/// Returns an anomaly of a flow at this time, which no cause can explain. `problem` follows the flow's name.
+fn violation(sites: &SiteModel, flow: &Flow, at: Instant, problem: impl Into<Problem>) -> Anomaly {
     let event = sites.event_at(at);
-    let summary = format!("{} {what}", flow.name);
-    let evidence = ContributingEvent::at(event, at, summary.clone());
-    Anomaly::new(AnomalyKind::Conflict, [], summary).occurred_at(event).with_evidence([evidence])
+    let problem = Problem::by(&flow.name, problem);
+    let evidence = ContributingEvent::at(event, at, problem.to_string());
+    Anomaly::new(AnomalyKind::Conflict, [], problem).occurred_at(event).with_evidence([evidence])
 }
 
 /// One source partition of a flow.
@@ -92,8 +93,8 @@ impl<'a> Mirrored<'a> {
         sites.mirrored().map(move |(_, copied, flow, history)| Mirrored { sites, flow, copied, history })
     }
 
-    fn violation(self, at: Instant, what: String) -> Anomaly {
-        violation(self.sites, self.flow, at, what)
+    fn violation(self, at: Instant, problem: impl Into<Problem>) -> Anomaly {
+        violation(self.sites, self.flow, at, problem)
     }
 
     /// Returns whether the task with this pass was the only one of the partition in a period, and was not reset.

@@ -6,13 +6,59 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use state::sites::{GroupCommit, OffsetPair, SiteModel};
+use thiserror::Error;
 
 use super::{Mirrored, SiteCheck};
 use crate::Findings;
 use crate::anomaly::Anomaly;
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum TranslationViolation {
+    #[error(
+        "sent the offset sync {upstream} -> {downstream} for {partition}, but these offsets have different \
+         records"
+    )]
+    WrongSync { upstream: Offset, downstream: Offset, partition: TopicPartition },
+    #[error(
+        "sent no offset sync for offset {offset} of {partition} or a later one, expected one at the next \
+         offset flush"
+    )]
+    SyncLate { offset: Offset, partition: TopicPartition },
+    #[error(
+        "translated offset {upstream} of group {group} on {partition} to {downstream}, but the flow \
+         excludes the group"
+    )]
+    GroupExcluded { upstream: Offset, group: String, partition: TopicPartition, downstream: Offset },
+    #[error(
+        "translated offset {upstream} of group {group} on {partition} to {downstream}, but the group had \
+         not committed that offset"
+    )]
+    OffsetNotCommitted { upstream: Offset, group: String, partition: TopicPartition, downstream: Offset },
+    #[error(
+        "translated offset {upstream} of group {group} on {partition} to {downstream}, but no offset sync \
+         gives that offset, so it can skip records"
+    )]
+    NoMatchingSync { upstream: Offset, group: String, partition: TopicPartition, downstream: Offset },
+    #[error(
+        "committed offset {offset} on the target for group {group} on {partition}, expected none, because \
+         sync.group.offsets.enabled=false"
+    )]
+    CommitWithoutSyncing { offset: Offset, group: String, partition: TopicPartition },
+    #[error(
+        "committed offset {offset} on the target for group {group} on {partition}, expected the offset of a \
+         checkpoint"
+    )]
+    CommitWithoutCheckpoint { offset: Offset, group: String, partition: TopicPartition },
+    #[error(
+        "committed offset {offset} on the target for group {group} on {partition}, expected it to keep the \
+         group's offset {previous}"
+    )]
+    CommitLowersOffset { offset: Offset, group: String, partition: TopicPartition, previous: Offset },
+}
 
 /// The number of syncs of applications' topics that a task can certainly have in flight. `OffsetSyncWriter` allows
 /// ten, those of heartbeats included.
@@ -64,7 +110,14 @@ impl Mirrored<'_> {
         let OffsetPair { upstream, downstream, at, .. } =
             self.history.syncs.iter().find(|sync| !pairs.contains(&(sync.upstream, sync.downstream)))?;
         let partition = &self.copied.partition;
-        Some(self.violation(*at, format!("sent the offset sync {upstream} -> {downstream} for {partition}, but these offsets have different records")))
+        Some(self.violation(
+            *at,
+            TranslationViolation::WrongSync {
+                upstream: *upstream,
+                downstream: *downstream,
+                partition: partition.clone(),
+            },
+        ))
     }
 
     /// Reports the first copy whose sync is late. The bound applies until the flow is first interrupted.
@@ -83,11 +136,8 @@ impl Mirrored<'_> {
             let is_synced =
                 between(&history.syncs, copy.at, deadline).iter().any(|sync| sync.upstream >= offset);
             if !is_synced && self.ran_alone(copy.pass, copy.at..deadline) {
-                let what = format!(
-                    "sent no offset sync for offset {offset} of {} or a later one, expected one at the next offset flush",
-                    copied.partition
-                );
-                return findings.anomaly(self.violation(deadline, what));
+                let problem = TranslationViolation::SyncLate { offset, partition: copied.partition.clone() };
+                return findings.anomaly(self.violation(deadline, problem));
             }
         }
     }
@@ -131,10 +181,6 @@ struct GroupOffsets<'a> {
 }
 
 impl GroupOffsets<'_> {
-    fn subject(&self) -> String {
-        format!("group {} on {}", self.id, self.partition.copied.partition)
-    }
-
     fn is_listed(&self) -> bool {
         let config = self.partition.flow.config();
         config.emits_checkpoints
@@ -146,18 +192,31 @@ impl GroupOffsets<'_> {
         for &OffsetPair { upstream, downstream, at } in self.checkpoints {
             let mut commits = self.source.iter().take_while(|commit| commit.at <= at);
             let mut syncs = until(&self.partition.history.syncs, at).iter().rev();
-            let reason = if !self.is_listed() {
-                "the flow excludes the group"
+            let problem = if !self.is_listed() {
+                TranslationViolation::GroupExcluded {
+                    upstream,
+                    group: self.id.to_string(),
+                    partition: self.partition.copied.partition.clone(),
+                    downstream,
+                }
             } else if commits.all(|commit| commit.offset != Some(upstream)) {
-                "the group had not committed that offset"
+                TranslationViolation::OffsetNotCommitted {
+                    upstream,
+                    group: self.id.to_string(),
+                    partition: self.partition.copied.partition.clone(),
+                    downstream,
+                }
             } else if syncs.all(|sync| translate(sync, upstream) != Some(downstream)) {
-                "no offset sync gives that offset, so it can skip records"
+                TranslationViolation::NoMatchingSync {
+                    upstream,
+                    group: self.id.to_string(),
+                    partition: self.partition.copied.partition.clone(),
+                    downstream,
+                }
             } else {
                 continue;
             };
-            let what =
-                format!("translated offset {upstream} of {} to {downstream}, but {reason}", self.subject());
-            return Some(self.partition.violation(at, what));
+            return Some(self.partition.violation(at, problem));
         }
         None
     }
@@ -169,29 +228,36 @@ impl GroupOffsets<'_> {
                 let offset = commit.offset?;
                 let at = commit.at;
                 let previous = self.target[..index].last().and_then(|previous| previous.offset).unwrap_or(0);
-                let expected = if !flow.config().syncs_group_offsets {
-                    "none, because sync.group.offsets.enabled=false".to_owned()
+                let problem = if !flow.config().syncs_group_offsets {
+                    TranslationViolation::CommitWithoutSyncing {
+                        offset,
+                        group: self.id.to_string(),
+                        partition: self.partition.copied.partition.clone(),
+                    }
                 } else if until(self.checkpoints, at)
                     .iter()
                     .rev()
                     .all(|checkpoint| checkpoint.downstream != offset)
                 {
-                    "the offset of a checkpoint".to_owned()
+                    TranslationViolation::CommitWithoutCheckpoint {
+                        offset,
+                        group: self.id.to_string(),
+                        partition: self.partition.copied.partition.clone(),
+                    }
                 } else if previous > offset
                     && !flow.interruptions.affect(at)
                     && !sites.has_run_on_target(flow, self.id, at)
                 {
-                    format!("it to keep the group's offset {previous}")
+                    TranslationViolation::CommitLowersOffset {
+                        offset,
+                        group: self.id.to_string(),
+                        partition: self.partition.copied.partition.clone(),
+                        previous,
+                    }
                 } else {
                     return None;
                 };
-                Some(self.partition.violation(
-                    at,
-                    format!(
-                        "committed offset {offset} on the target for {}, expected {expected}",
-                        self.subject()
-                    ),
-                ))
+                Some(self.partition.violation(at, problem))
             },
         )
     }

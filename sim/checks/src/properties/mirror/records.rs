@@ -1,15 +1,40 @@
 //! The checks that follow each record to the other cluster, and to the groups that have moved there.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
+use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use plan::history::Value;
 use state::sites::{CopiedPartition, Record, SiteModel};
+use thiserror::Error;
 
 use super::{SiteCheck, of_records};
 use crate::Findings;
 use crate::anomaly::{AnomalyKind, Subject};
+use crate::properties::external::describe;
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum RecordViolation {
+    #[error("{origin} acknowledged {}, but {target} has no copy", describe(partition, offsets))]
+    NotCopied { origin: String, target: String, partition: TopicPartition, offsets: Range<Offset> },
+    #[error("{flow} copied {} more than once", describe(partition, offsets))]
+    Duplicated { flow: String, partition: TopicPartition, offsets: Range<Offset> },
+    #[error("{flow} copied {} after records that it read later", describe(partition, offsets))]
+    Reordered { flow: String, partition: TopicPartition, offsets: Range<Offset> },
+    #[error("{flow} copied {} although their transaction was never committed", describe(partition, offsets))]
+    AbortedCopied { flow: String, partition: TopicPartition, offsets: Range<Offset> },
+    #[error("group {group} on {target} never received {} of {origin}", describe(partition, offsets))]
+    Unread {
+        group: String,
+        target: String,
+        origin: String,
+        partition: TopicPartition,
+        offsets: Range<Offset>,
+    },
+}
 
 /// Every record that a source cluster has acknowledged has a copy on the target, and every record of a lost site has
 /// one somewhere.
@@ -78,8 +103,13 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
         .and_then(|flow| flow.partitions.get(&copied.partition))
         .map_or(&[][..], |history| &history.passes);
     for (range, at) in missing {
-        let describe = |records| format!("{source} acknowledged {records}, but {target} has no copy");
-        let anomaly = of_records(AnomalyKind::Lost, Subject::Copies(index), copied, range, describe);
+        let problem = |partition, offsets| RecordViolation::NotCopied {
+            origin: source.to_owned(),
+            target: target.to_owned(),
+            partition,
+            offsets,
+        };
+        let anomaly = of_records(AnomalyKind::Lost, Subject::Copies(index), copied, range, problem);
         let pass = passes.iter().rfind(|pass| pass.began.at <= at).map(|pass| pass.began.clone());
         findings.anomaly(anomaly.occurred_at(sites.event_at(at)).with_evidence(pass));
     }
@@ -107,15 +137,25 @@ impl SiteCheck for CopiesOnce {
                 }
                 Some(Instant::NEVER)
             });
-            for (kind, what, ranges) in [
-                (AnomalyKind::Duplicate, "more than once", repeated),
-                (AnomalyKind::Reordered, "after records that it read later", reordered),
-                (AnomalyKind::AbortedRead, "although their transaction was never committed", aborted),
+            for (kind, ranges) in [
+                (AnomalyKind::Duplicate, repeated),
+                (AnomalyKind::Reordered, reordered),
+                (AnomalyKind::AbortedRead, aborted),
             ] {
                 for (range, at) in ranges {
-                    let describe = |records| format!("{} copied {records} {what}", flow.name);
+                    let problem = |partition, offsets| match kind {
+                        AnomalyKind::Duplicate => {
+                            RecordViolation::Duplicated { flow: flow.name.to_string(), partition, offsets }
+                        }
+                        AnomalyKind::Reordered => {
+                            RecordViolation::Reordered { flow: flow.name.to_string(), partition, offsets }
+                        }
+                        _ => {
+                            RecordViolation::AbortedCopied { flow: flow.name.to_string(), partition, offsets }
+                        }
+                    };
                     findings.anomaly(
-                        of_records(kind, Subject::Copies(index), copied, range, describe)
+                        of_records(kind, Subject::Copies(index), copied, range, problem)
                             .occurred_at(sites.event_at(at)),
                     );
                 }
@@ -197,9 +237,15 @@ fn report_unread(
             _ => Instant::NEVER,
         };
     for (unread, at) in input.select(|_, record| is_unread(record).then(|| skipped_at(record))) {
-        let describe = |records| format!("group {id} on {target} never received {records} of {source}");
+        let problem = |partition, offsets| RecordViolation::Unread {
+            group: id.to_string(),
+            target: target.to_owned(),
+            origin: source.to_owned(),
+            partition,
+            offsets,
+        };
         let anomaly =
-            of_records(AnomalyKind::Unread, Subject::MovedReads(index, id.clone()), input, unread, describe);
+            of_records(AnomalyKind::Unread, Subject::MovedReads(index, id.clone()), input, unread, problem);
         findings.anomaly(
             anomaly
                 .occurred_at(sites.event_at(at))

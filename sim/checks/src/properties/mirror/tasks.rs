@@ -2,12 +2,29 @@
 
 use std::collections::BTreeMap;
 
+use broker::ids::{Offset, TopicPartition};
 use plan::history::{Acks, CopiedRecord};
 use state::sites::{FlowPartition, RecordDigest, SiteModel};
+use thiserror::Error;
 
 use super::{Mirrored, SiteCheck, violation};
 use crate::Findings;
 use crate::anomaly::Anomaly;
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum TaskViolation {
+    #[error("copies {partition}, which it must exclude")]
+    ExcludedPartitionCopied { partition: TopicPartition },
+    #[error("never read the record at offset {offset} of the copy of {partition}")]
+    UnknownCopy { offset: Offset, partition: TopicPartition },
+    #[error("copied offset {upstream} of {partition} to offset {downstream}, but that has another record")]
+    MisplacedCopy { upstream: Offset, partition: TopicPartition, downstream: Offset },
+    #[error("changed the {part} of offset {offset} of {partition} in its copy at offset {copy_offset}")]
+    ChangedCopy { part: &'static str, offset: Offset, partition: TopicPartition, copy_offset: Offset },
+    #[error("stored position {position} of {partition}, but the target had not acknowledged offset {open}")]
+    EarlyPosition { position: Offset, partition: TopicPartition, open: Offset },
+}
 
 /// A flow copies only the topics that it selects, and changes no record. It stores a position after the target has
 /// acknowledged the records up to it.
@@ -16,9 +33,14 @@ pub struct SourceTasks;
 
 impl SiteCheck for SourceTasks {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        for own in Mirrored::all(sites) {
-            findings.count_comparison(own.history.copies.len() as u64);
-            let all = [own.unknown_copy(), own.misplaced_copy(), own.changed_copy(), own.early_position()];
+        for mirrored in Mirrored::all(sites) {
+            findings.count_comparison(mirrored.history.copies.len() as u64);
+            let all = [
+                mirrored.unknown_copy(),
+                mirrored.misplaced_copy(),
+                mirrored.changed_copy(),
+                mirrored.early_position(),
+            ];
             findings.anomalies.extend(all.into_iter().flatten());
         }
         for flow in &sites.flows {
@@ -26,8 +48,8 @@ impl SiteCheck for SourceTasks {
                 if let Some(pass) = history.passes.first()
                     && flow.copy_of(partition).is_none()
                 {
-                    let what = format!("copies {partition}, which it must exclude");
-                    findings.anomaly(violation(sites, flow, pass.began.at, what));
+                    let problem = TaskViolation::ExcludedPartitionCopied { partition: partition.clone() };
+                    findings.anomaly(violation(sites, flow, pass.began.at, problem));
                 }
             }
         }
@@ -42,10 +64,12 @@ impl Mirrored<'_> {
         }
         let offset = *self.copied.unknown_copies.first()?;
         let at = self.sites.log(self.copied.target?).history.committed.passed_at(offset).unwrap_or_default();
-        Some(self.violation(
-            at,
-            format!("never read the record at offset {offset} of the copy of {}", self.copied.partition),
-        ))
+        Some(
+            self.violation(
+                at,
+                TaskViolation::UnknownCopy { offset, partition: self.copied.partition.clone() },
+            ),
+        )
     }
 
     /// Returns the first copy that is not where the flow takes it to be, although no leader has lost that offset.
@@ -61,9 +85,7 @@ impl Mirrored<'_> {
         let partition = &self.copied.partition;
         Some(self.violation(
             copy.at,
-            format!(
-                "copied offset {upstream} of {partition} to offset {downstream}, but that has another record"
-            ),
+            TaskViolation::MisplacedCopy { upstream, partition: partition.clone(), downstream },
         ))
     }
 
@@ -93,11 +115,13 @@ impl Mirrored<'_> {
                     None if keeps_timestamp && copy.timestamp != original.timestamp => "timestamp",
                     None => return None,
                 };
-                let what = format!(
-                    "changed the {part} of offset {offset} of {} in its copy at offset {}",
-                    copied.partition, copy.offset
-                );
-                Some(self.violation(record.last_handled_at, what))
+                let problem = TaskViolation::ChangedCopy {
+                    part,
+                    offset,
+                    partition: copied.partition.clone(),
+                    copy_offset: copy.offset,
+                };
+                Some(self.violation(record.last_handled_at, problem))
             })
         })
     }
@@ -120,10 +144,19 @@ impl Mirrored<'_> {
                 .all(|log| log.value_at(offset).is_some())
         };
         stored.iter().find_map(|&(position, at)| {
-            let failed = failed_batches.iter().map(|(batch, ..)| *batch.start()).filter(|first| *first < position && is_kept(*first));
-            let open = failed.chain([position]).find(|offset| acked.get(offset).is_none_or(|acked| *acked > at))?;
+            let failed = failed_batches
+                .iter()
+                .map(|(batch, ..)| *batch.start())
+                .filter(|first| *first < position && is_kept(*first));
+            let open =
+                failed.chain([position]).find(|offset| acked.get(offset).is_none_or(|acked| *acked > at))?;
             let partition = &self.copied.partition;
-            Some(self.violation(at, format!("stored position {position} of {partition}, but the target had not acknowledged offset {open}")))
+            Some(
+                self.violation(
+                    at,
+                    TaskViolation::EarlyPosition { position, partition: partition.clone(), open },
+                ),
+            )
         })
     }
 }

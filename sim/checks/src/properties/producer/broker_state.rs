@@ -6,7 +6,7 @@
 //!   retries.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
+use broker::ids::{LogId, NodeId, Offset, ProducerId, TopicPartition};
 use broker::trace::{
     AppendRole, BatchSummary, CleaningStep, MetadataEvent, Observation, ProducerSummary, TruncationReason,
 };
@@ -15,8 +15,45 @@ use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
 use state::{AppendedBatch, Model, ModelStep, SUMMARISED};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ProducerStateViolation {
+    #[error(
+        "has producer state {}, but its log has {} ({log})",
+        describe(state),
+        in_log.as_ref().map_or("nothing".to_owned(), describe)
+    )]
+    StateDiffers { state: ProducerSummary, in_log: Option<ProducerSummary>, log: LogId },
+    #[error("has no producer state for {} ({log})", describe(missing))]
+    StateMissing { missing: ProducerSummary, log: LogId },
+    #[error("{host} compacts away {}, which is the producer's last batch ({log})", describe(last))]
+    LastBatchCompacted { host: String, last: ProducerSummary, log: LogId },
+    #[error(
+        "producer ids {first}..{end} are allocated to broker {broker}, overlapping ids {other}..{other_end} \
+         of broker {owner}"
+    )]
+    BlocksOverlap {
+        first: ProducerId,
+        end: ProducerId,
+        broker: NodeId,
+        other: ProducerId,
+        other_end: ProducerId,
+        owner: NodeId,
+    },
+    #[error("producers {owner} and {producer} both write with producer id {producer_id} (offset {offset})")]
+    SharedId { owner: u32, producer: u32, producer_id: ProducerId, offset: Offset },
+    #[error("producer id {producer_id} is in a log, but only ids {low}..{high} were allocated")]
+    UnallocatedId { producer_id: ProducerId, low: ProducerId, high: ProducerId },
+    #[error(
+        "offsets {base}..{end} of {partition} are acknowledged to an idempotent producer, and no leader \
+         appended such a batch there"
+    )]
+    AckedWithoutAppend { base: Offset, end: Offset, partition: TopicPartition },
+}
 
 /// The producer batches in one replica's log, in offset order.
 #[derive(Debug, Clone, Default)]
@@ -106,8 +143,9 @@ fn find_difference(
     written: &ProducerBatches,
     log_end: Offset,
     reported: &[ProducerSummary],
+    log: &LogId,
     model: &Model,
-) -> Option<String> {
+) -> Option<ProducerStateViolation> {
     let folded = fold(written, log_end);
     for state in reported {
         let expected = folded.get(&state.producer_id);
@@ -117,8 +155,11 @@ fn find_difference(
             None => state.last_offset < written.start.max(written.summarised),
         };
         if !is_right {
-            let in_log = expected.copied().flatten().map_or("nothing".to_owned(), |state| describe(&state));
-            return Some(format!("has producer state {}, but its log has {in_log}", describe(state)));
+            return Some(ProducerStateViolation::StateDiffers {
+                state: *state,
+                in_log: expected.copied().flatten(),
+                log: log.clone(),
+            });
         }
     }
     let is_reported = |id: ProducerId| reported.iter().any(|state| state.producer_id == id);
@@ -127,7 +168,7 @@ fn find_difference(
             && !is_reported(expected.producer_id)
             && !written.may_have_expired(host, expected, model)
     })?;
-    Some(format!("has no producer state for {}", describe(&missing)))
+    Some(ProducerStateViolation::StateMissing { missing, log: log.clone() })
 }
 
 fn describe(state: &ProducerSummary) -> String {
@@ -186,13 +227,12 @@ impl Check for ProducerStateIsFold {
                 if let Some(last) =
                     lasts.find(|last| is_removed(last) && !written.may_have_expired(host, last, model))
                 {
-                    let summary = format!(
-                        "{} compacts away {}, which is the producer's last batch ({})",
-                        model.name(host),
-                        describe(&last),
-                        model.log(index).id
-                    );
-                    findings.report(event, model, Some(index), summary);
+                    let problem = ProducerStateViolation::LastBatchCompacted {
+                        host: model.name(host),
+                        last,
+                        log: model.log(index).id.clone(),
+                    };
+                    findings.report(event, model, Some(index), problem);
                 }
                 written.cleaned = written
                     .entries
@@ -215,12 +255,12 @@ impl Check for ProducerStateIsFold {
                     None
                 };
                 written.start = written.start.max(tiered.map_or(0, |replica| replica.local_start));
-                let problem = find_difference(host, written, *log_end, states, model);
+                let problem = find_difference(host, written, *log_end, states, &model.log(index).id, model);
                 findings.evaluations += u64::from(!states.is_empty() || problem.is_some());
                 findings.examined += states.len() as u64;
-                if let Some(description) = problem {
-                    let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
-                    findings.report(event, model, Some(index), summary);
+                if let Some(problem) = problem {
+                    let problem = Problem::by(model.name(host), problem);
+                    findings.report(event, model, Some(index), problem);
                 }
                 // A reopened log has all its batches again, and the next summary waits until it has caught up.
                 let end = model.log(index).summary.end;
@@ -255,11 +295,16 @@ pub struct ProducerIdUnique {
 }
 
 impl ProducerIdUnique {
-    fn allocated(&mut self, broker: NodeId, first: ProducerId, size: i32) -> Option<String> {
+    fn allocated(&mut self, broker: NodeId, first: ProducerId, size: i32) -> Option<ProducerStateViolation> {
         let end = first + i64::from(size);
         let below = self.blocks.range(..end).next_back().filter(|(_, (other_end, _))| *other_end > first);
-        let problem = below.map(|(other, (other_end, owner))| {
-            format!("producer ids {first}..{end} are allocated to broker {broker}, overlapping ids {other}..{other_end} of broker {owner}")
+        let problem = below.map(|(other, (other_end, owner))| ProducerStateViolation::BlocksOverlap {
+            first,
+            end,
+            broker,
+            other: *other,
+            other_end: *other_end,
+            owner: *owner,
         });
         self.blocks.insert(first, (end, broker));
         let (low, high) = self.range.unwrap_or((first, end));
@@ -267,13 +312,18 @@ impl ProducerIdUnique {
         problem
     }
 
-    fn check_owner(&mut self, id: ProducerId, producer: u32, offset: Offset) -> Option<String> {
+    fn check_owner(
+        &mut self,
+        id: ProducerId,
+        producer: u32,
+        offset: Offset,
+    ) -> Option<ProducerStateViolation> {
         let owner = *self.owners.entry(id).or_insert(producer);
         if owner == producer {
             return None;
         }
 
-        Some(format!("producers {owner} and {producer} both write with producer id {id} (offset {offset})"))
+        Some(ProducerStateViolation::SharedId { owner, producer, producer_id: id, offset })
     }
 }
 
@@ -298,7 +348,7 @@ impl Check for ProducerIdUnique {
                 let id = batch.producer_id;
                 let is_known = (low..high).contains(&id);
                 if !is_known {
-                    Some(format!("producer id {id} is in a log, but only ids {low}..{high} were allocated"))
+                    Some(ProducerStateViolation::UnallocatedId { producer_id: id, low, high })
                 } else {
                     None
                 }
@@ -316,7 +366,8 @@ impl Check for ProducerIdUnique {
                 let id = ids.next().filter(|id| *id >= 0 && ids.all(|other| other == *id));
                 let (Some(id), Some(value)) = (id, values.first()) else { return };
                 let config = model.config();
-                let kept = config.producer_of(*value).and_then(|own| own.transactional_id.as_deref());
+                let kept =
+                    config.producer_of(*value).and_then(|producer| producer.transactional_id.as_deref());
                 let owner = kept.and_then(|id| config.producers_with_id(id).next());
                 let first = owner.and_then(|owner| Value::producer_number(owner.number, 0));
                 findings.evaluations += 1;
@@ -325,8 +376,8 @@ impl Check for ProducerIdUnique {
             _ => return,
         };
         findings.examined += 1;
-        if let Some(summary) = problem {
-            findings.report(event, model, step.log, summary);
+        if let Some(problem) = problem {
+            findings.report(event, model, step.log, problem);
         }
     }
 }
@@ -379,11 +430,9 @@ impl Check for RetrySameOffset {
             return;
         }
         let end = base + values.len() as Offset;
-        let summary = format!(
-            "offsets {base}..{end} of {partition} are acknowledged to an idempotent producer, and no leader appended \
-             such a batch there"
-        );
-        findings.report_offsets(event, model, Some(log), summary, *base..end);
+        let problem =
+            ProducerStateViolation::AckedWithoutAppend { base: *base, end, partition: partition.clone() };
+        findings.report_offsets(event, model, Some(log), problem, *base..end);
     }
 }
 
@@ -536,10 +585,10 @@ mod tests {
 
         #[test]
         fn d_5_wrong_offset_size_or_producer_is_rejected() {
-            let own = produced(0, 9, 0);
-            assert_eq!(outcome(own, 1), Outcome::Violated);
-            assert_eq!(outcome(BatchSummary { last_offset: 2, ..own }, 0), Outcome::Violated);
-            assert_eq!(outcome(BatchSummary { producer_id: -1, ..own }, 0), Outcome::Violated);
+            let batch = produced(0, 9, 0);
+            assert_eq!(outcome(batch, 1), Outcome::Violated);
+            assert_eq!(outcome(BatchSummary { last_offset: 2, ..batch }, 0), Outcome::Violated);
+            assert_eq!(outcome(BatchSummary { producer_id: -1, ..batch }, 0), Outcome::Violated);
         }
     }
 }

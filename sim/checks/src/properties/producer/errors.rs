@@ -6,14 +6,62 @@
 //! - `retries-legal` (KIP-91): a producer retries within `retries`.
 
 use broker::collections::VecSet;
+use broker::ids::TopicPartition;
 use broker::trace::{AppendRole, BatchSummary, Observation, ProduceRejection};
-use broker::wire::ErrorCode;
+use broker::wire::{ClientError, ErrorCode};
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ProduceViolation {
+    #[error("although it is the leader")]
+    RejectedByLeader,
+    #[error("with {isr_size} replicas in sync, expected that error only with fewer than {needed}")]
+    RejectedWithEnoughReplicas { isr_size: usize, needed: usize },
+    #[error("for acks={acks}, expected it only for acks=all")]
+    RejectedWithoutAcksAll { acks: i16 },
+    #[error("for {bytes} bytes, expected it only above max.message.bytes={limit}")]
+    RejectedWithinSizeLimit { bytes: usize, limit: i32 },
+    #[error("for a record that is {age_ms} ms old, which the topic's limits allow")]
+    RejectedWithValidTimestamp { age_ms: i64 },
+    #[error("appends a batch of {bytes} bytes, expected at most max.message.bytes={max_message_bytes}")]
+    BatchTooLarge { bytes: u32, max_message_bytes: i32 },
+    #[error(
+        "appends a batch that is {age_ms} ms old, expected at most \
+         message.timestamp.before.max.ms={timestamp_before_max_ms}"
+    )]
+    BatchTooOld { age_ms: i64, timestamp_before_max_ms: i64 },
+    #[error(
+        "appends a batch that is {ahead_ms} ms ahead, expected at most \
+         message.timestamp.after.max.ms={timestamp_after_max_ms}"
+    )]
+    BatchInFuture { ahead_ms: i64, timestamp_after_max_ms: i64 },
+    #[error(
+        "{host}: a batch for {partition} was sent {attempts} times, last after {error}, which is more than \
+         retries={retries} allows"
+    )]
+    TooManyRetries {
+        host: String,
+        partition: TopicPartition,
+        attempts: u32,
+        error: ClientError,
+        retries: u32,
+    },
+}
+
+/// Returns whether a batch has records of the scenario's producers, and the plan knows the limits of its topic.
+fn is_planned_write(batch: &BatchSummary, topic: &str, model: &Model) -> bool {
+    let config = model.config();
+    !batch.is_control
+        && !config.has_external_clients
+        && config.producers.iter().any(|producer| producer.topic == *topic)
+}
 
 /// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down;
 /// `NOT_ENOUGH_REPLICAS` only for `acks=all` and while the last ISR that it knows to be committed is too
@@ -32,7 +80,7 @@ impl RejectionsLegal {
         log: &LogModel,
         rejection: ProduceRejection,
         model: &Model,
-    ) -> Option<String> {
+    ) -> Option<ProduceViolation> {
         let replica = log.replica(host)?;
         // Outside clients may change settings that the plan does not know.
         let configs = if model.config().has_external_clients {
@@ -47,7 +95,7 @@ impl RejectionsLegal {
                     && !replica.is_offline
                     && !model.cluster().is_shutting_down(host)
                 {
-                    Some("although it is the leader".to_owned())
+                    Some(ProduceViolation::RejectedByLeader)
                 } else {
                     None
                 }
@@ -58,21 +106,21 @@ impl RejectionsLegal {
                     .max()?
                     .min(log.copies.most_replicas);
                 if replica.known_isr_size >= needed {
-                    Some(format!(
-                        "with {} replicas in sync, expected that error only with fewer than {needed}",
-                        replica.known_isr_size
-                    ))
+                    Some(ProduceViolation::RejectedWithEnoughReplicas {
+                        isr_size: replica.known_isr_size,
+                        needed,
+                    })
                 } else {
                     None
                 }
             }
             ProduceRejection::NotEnoughReplicas { acks } => {
-                Some(format!("for acks={acks}, expected it only for acks=all"))
+                Some(ProduceViolation::RejectedWithoutAcksAll { acks })
             }
             ProduceRejection::TooLarge { bytes } => {
                 let limit = configs.map(|config| config.max_message_bytes).min()?;
                 if bytes as i64 <= limit.into() {
-                    Some(format!("for {bytes} bytes, expected it only above max.message.bytes={limit}"))
+                    Some(ProduceViolation::RejectedWithinSizeLimit { bytes, limit })
                 } else {
                     None
                 }
@@ -85,7 +133,7 @@ impl RejectionsLegal {
                         && age.saturating_neg() < config.timestamp_after_max_ms
                 });
                 if is_valid {
-                    Some(format!("for a record that is {age} ms old, which the topic's limits allow"))
+                    Some(ProduceViolation::RejectedWithValidTimestamp { age_ms: age })
                 } else {
                     None
                 }
@@ -94,27 +142,32 @@ impl RejectionsLegal {
     }
 }
 
-/// Describes the limit of its topic that an appended batch exceeds, whichever config the leader has.
-fn exceeded_limit(batch: &BatchSummary, topic: &str, host: HostId, model: &Model) -> Option<String> {
+/// Returns the limit of its topic that an appended batch exceeds, whichever config the leader has.
+fn exceeded_limit(
+    batch: &BatchSummary,
+    topic: &str,
+    host: HostId,
+    model: &Model,
+) -> Option<ProduceViolation> {
     let age = model.wall_clock_ms(host).saturating_sub(batch.max_timestamp);
     let mut exceeded = None;
     for config in model.topic_configs(topic) {
         let has_timestamp = !config.log_append_time && batch.max_timestamp >= 0;
         exceeded = Some(if i64::from(batch.bytes) > config.max_message_bytes.into() {
-            format!(
-                "of {} bytes, expected at most max.message.bytes={}",
-                batch.bytes, config.max_message_bytes
-            )
+            ProduceViolation::BatchTooLarge {
+                bytes: batch.bytes,
+                max_message_bytes: config.max_message_bytes,
+            }
         } else if has_timestamp && age - 1 > config.timestamp_before_max_ms {
-            format!(
-                "that is {age} ms old, expected at most message.timestamp.before.max.ms={}",
-                config.timestamp_before_max_ms
-            )
+            ProduceViolation::BatchTooOld {
+                age_ms: age,
+                timestamp_before_max_ms: config.timestamp_before_max_ms,
+            }
         } else if has_timestamp && -age - 1 > config.timestamp_after_max_ms {
-            format!(
-                "that is {} ms ahead, expected at most message.timestamp.after.max.ms={}",
-                -age, config.timestamp_after_max_ms
-            )
+            ProduceViolation::BatchInFuture {
+                ahead_ms: -age,
+                timestamp_after_max_ms: config.timestamp_after_max_ms,
+            }
         } else {
             return None;
         });
@@ -130,23 +183,21 @@ impl Check for RejectionsLegal {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::Appended { log, role: AppendRole::Leader(_), batch } = data
-            && !batch.is_control
-            && !model.config().has_external_clients
-            && model.config().producers.iter().any(|producer| producer.topic == *log.partition.topic)
-            && let Some(limit) = exceeded_limit(batch, &log.partition.topic, host, model)
+            && is_planned_write(batch, &log.partition.topic, model)
+            && let Some(problem) = exceeded_limit(batch, &log.partition.topic, host, model)
             && self.reported.insert(index)
         {
-            let summary = format!("{log}: {} appends a batch {limit}", model.name(host));
-            findings.report(event, model, Some(index), summary);
+            let problem = Problem::by(format!("{log}: {}", model.name(host)), problem);
+            findings.report(event, model, Some(index), problem);
         }
         if let Observation::ProduceRejected { log, rejection } = data {
             findings.count_comparison(1);
-            if let Some(reason) = self.check_rejection(host, model.log(index), *rejection, model)
+            if let Some(problem) = self.check_rejection(host, model.log(index), *rejection, model)
                 && self.reported.insert(index)
             {
-                let summary =
-                    format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
-                findings.report(event, model, Some(index), summary);
+                let subject = format!("{log}: {} returns {}", model.name(host), rejection.error_name());
+                let problem = Problem::by(subject, problem);
+                findings.report(event, model, Some(index), problem);
             }
         }
     }
@@ -178,13 +229,14 @@ impl Check for RetriesLegal {
         // The parts of a batch that is split are new batches.
         let is_counted = limits.counts_retry(*error) && *error != ErrorCode::MessageTooLarge;
         if is_counted && step.retries >= limits.retries && self.reported.insert(host) {
-            let summary = format!(
-                "{}: a batch for {partition} was sent {} times, last after {error}, which is more than retries={} allows",
-                model.name(host),
-                step.retries + 2,
-                limits.retries
-            );
-            findings.report(event, model, model.log_of(partition), summary);
+            let problem = ProduceViolation::TooManyRetries {
+                host: model.name(host),
+                partition: partition.clone(),
+                attempts: step.retries + 2,
+                error: *error,
+                retries: limits.retries,
+            };
+            findings.report(event, model, model.log_of(partition), problem);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! `no-duplicates` (D-4, D-5): an idempotent producer's record appears in the log only once.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
@@ -11,10 +12,44 @@ use plan::trace::{EventData, TraceEvent};
 use state::dense_map::DenseMap;
 use state::ranges::RangeSet;
 use state::{CheckerConfig, EndOfRun, Model, ModelStep, PartitionKey, SUMMARISED};
+use thiserror::Error;
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum DuplicateViolation {
+    #[error("producer epoch {producer_epoch}, expected at least {expected}")]
+    OlderProducerEpoch { producer_epoch: ProducerEpoch, expected: ProducerEpoch },
+    #[error("sequence {base_sequence}, expected {expected}")]
+    SequenceGap { base_sequence: i32, expected: i32 },
+    #[error("record {record} of producer {producer} is duplicated: at {earlier} and at {partition}:{offset}")]
+    SeenTwice { record: u64, producer: u32, earlier: EarlierCopy, partition: TopicPartition, offset: Offset },
+    #[error(
+        "record {record} of producer {producer} is duplicated: at offset {earlier} and at \
+         {partition}:{offset}"
+    )]
+    InLogTwice { record: u64, producer: u32, earlier: Offset, partition: TopicPartition, offset: Offset },
+}
+
+/// Where a record was seen before.
+#[derive(Debug)]
+struct EarlierCopy {
+    /// `None` if only a summary of that part of the log is left.
+    partition: Option<TopicPartition>,
+    offset: Offset,
+}
+
+impl fmt::Display for EarlierCopy {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.partition {
+            Some(partition) => write!(formatter, "{partition}:{}", self.offset),
+            None => formatter.write_str("a much earlier offset"),
+        }
+    }
+}
 
 #[derive(Debug, Clone, Copy)]
 struct Sequence {
@@ -31,19 +66,19 @@ impl Sequence {
     }
 
     /// Returns the reason why `batch` may not follow this sequence, or `None` if it may.
-    fn check_next_batch(&self, batch: &BatchSummary) -> Option<String> {
+    fn check_next_batch(&self, batch: &BatchSummary) -> Option<DuplicateViolation> {
         if batch.producer_epoch < self.epoch {
-            return Some(format!(
-                "producer epoch {}, expected at least {}",
-                batch.producer_epoch, self.epoch
-            ));
+            return Some(DuplicateViolation::OlderProducerEpoch {
+                producer_epoch: batch.producer_epoch,
+                expected: self.epoch,
+            });
         }
         let expected =
             if batch.producer_epoch > self.epoch { 0 } else { self.last.wrapping_add(1) & i32::MAX };
         if batch.base_sequence == expected {
             return None;
         }
-        Some(format!("sequence {}, expected {expected}", batch.base_sequence))
+        Some(DuplicateViolation::SequenceGap { base_sequence: batch.base_sequence, expected })
     }
 }
 
@@ -97,15 +132,18 @@ impl NoDuplicates {
                     return;
                 }
                 findings.count_comparison(1);
-                if let Some(description) = last.and_then(|last| last.check_next_batch(batch)) {
+                if let Some(problem) = last.and_then(|last| last.check_next_batch(batch)) {
                     let id = &model.log(log).id;
                     let base = batch.base_offset;
-                    let summary = format!(
-                        "{id}: the leader appended a batch of producer id {} at offset {base} with {description}",
-                        batch.producer_id
+                    let problem = Problem::by(
+                        format!(
+                            "{id}: the leader appended a batch of producer id {} at offset {base} with",
+                            batch.producer_id
+                        ),
+                        problem,
                     );
                     let anomaly =
-                        Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], summary);
+                        Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], problem);
                     findings.anomaly(anomaly.at(log, base..batch.last_offset + 1));
                 }
             }
@@ -185,11 +223,11 @@ impl NoDuplicates {
             findings.evaluations += u64::from(old.is_some());
             let earlier = match old.filter(|old| *old != location).map(Self::decode) {
                 // A record read from a deleted topic may have been resent to the re-created one.
-                Some((number, at)) => {
-                    model.existing(&self.partitions[number]).map(|old| (format!("{old}:{at}"), at))
-                }
+                Some((number, at)) => model
+                    .existing(&self.partitions[number])
+                    .map(|old| EarlierCopy { partition: Some(old.clone()), offset: at }),
                 None if old.is_none() && self.summarised.contains(value.0 as i64) => {
-                    Some(("a much earlier offset".to_owned(), summarised - 1))
+                    Some(EarlierCopy { partition: None, offset: summarised - 1 })
                 }
                 None => None,
             };
@@ -204,24 +242,27 @@ impl NoDuplicates {
         ((location >> Self::OFFSET_BITS) as usize, (location & ((1 << Self::OFFSET_BITS) - 1)) as Offset)
     }
 
-    /// Reports a record that was already seen at another position, which is given as a description and an
-    /// offset.
+    /// Reports a record that was already seen at another position.
     fn report(
         &mut self,
         value: Value,
-        (old_location, old_offset): (String, Offset),
+        earlier: EarlierCopy,
         partition: &TopicPartition,
         offset: Offset,
         model: &Model,
         findings: &mut Findings,
     ) {
         let log = model.log_of(partition);
+        let old_offset = earlier.offset;
         let n = value.n();
         let producer = value.producer();
-        let summary = format!(
-            "record {n} of producer {producer} is duplicated: at {old_location} and at \
-                 {partition}:{offset}"
-        );
+        let problem = DuplicateViolation::SeenTwice {
+            record: n,
+            producer,
+            earlier,
+            partition: partition.clone(),
+            offset,
+        };
         let mut scopes = Vec::from(Scope::of_record(partition, value));
         let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
         scopes.extend(
@@ -236,7 +277,7 @@ impl NoDuplicates {
             return;
         }
         let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
-        findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
+        findings.anomaly(Anomaly::new(kind, scopes, problem).at(log, offset..offset + 1).since(0));
     }
 }
 
@@ -298,13 +339,15 @@ impl Check for NoDuplicates {
             }
             let partition = &model.log(log).id.partition;
             let kind = if before == value { AnomalyKind::Duplicate } else { AnomalyKind::Resent };
-            let summary = format!(
-                "record {} of producer {} is duplicated: at offset {earlier} and at {partition}:{offset}",
-                first.n(),
-                first.producer()
-            );
+            let problem = DuplicateViolation::InLogTwice {
+                record: first.n(),
+                producer: first.producer(),
+                earlier,
+                partition: partition.clone(),
+                offset,
+            };
             findings.anomaly(
-                Anomaly::new(kind, Scope::of_record(partition, value), summary).at(log, offset..offset + 1),
+                Anomaly::new(kind, Scope::of_record(partition, value), problem).at(log, offset..offset + 1),
             );
         }
     }

@@ -11,10 +11,40 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::render::counted;
 use state::dense_map::DenseMap;
 use state::{CheckerConfig, EndOfRun, LogModel, Model, ModelStep, PartitionKey};
+use thiserror::Error;
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum OrderViolation {
+    #[error(
+        "{topic}: producers {producer} and {other_producer} sent key k{key} to different partitions, \
+         expected one"
+    )]
+    KeySplitBetweenProducers { topic: String, producer: u32, other_producer: u32, key: u32 },
+    #[error("{topic}: expected each key of a producer in one partition, but {}", moved.describe())]
+    KeysMoved { topic: String, moved: MovedKeys },
+    #[error(
+        "{partition}: record {record} of producer {producer} is at offset {offset} and record {old_record} \
+         at {old_offset}, expected send order"
+    )]
+    SeenOutOfOrder {
+        partition: TopicPartition,
+        record: u64,
+        producer: u32,
+        offset: Offset,
+        old_record: u64,
+        old_offset: Offset,
+    },
+    #[error(
+        "{partition}: records of producer {producer} are not in send order: record {record} is at offset \
+         {offset}, and one sent before it at offset {last}"
+    )]
+    WrittenOutOfOrder { partition: TopicPartition, producer: u32, record: u64, offset: Offset, last: Offset },
+}
 
 /// The records with one key are in one partition, so that they are read in order.
 /// Source: H-5, KIP-195.
@@ -87,7 +117,7 @@ impl KeyOrder {
 }
 
 /// The records and keys whose order was lost because the key moved to another partition.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct MovedKeys {
     /// For each workload, the number of records in a different partition than the first record with their key
     /// and producer, and the first such record.
@@ -157,13 +187,14 @@ fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings:
     let mut displaced: VecMap<(u32, u32), (u32, u64)> = VecMap::new();
     for of_one_key in sent.chunk_by(|a, b| a.0 == b.0) {
         let producers: Vec<&[KeyedRecord]> = of_one_key.chunk_by(|a, b| a.1.load() == b.1.load()).collect();
-        for &own in &producers[1..] {
-            let peer = producers.iter().copied().find(|other| hash(other) == hash(own)).unwrap_or(own);
-            for run in own.chunk_by(|a, b| a.2 == b.2) {
+        for &records in &producers[1..] {
+            let peer =
+                producers.iter().copied().find(|other| hash(other) == hash(records)).unwrap_or(records);
+            for run in records.chunk_by(|a, b| a.2 == b.2) {
                 let (key, value, partition) = run[0];
                 let differs = |other: &&[KeyedRecord]| other.iter().all(|record| record.2 != partition);
                 let Some(other) = [peer, producers[0]].into_iter().find(differs) else { continue };
-                if hash(other) == hash(own)
+                if hash(other) == hash(records)
                     && follows_hash(run[0], topic, model)
                     && follows_hash(other[0], topic, model)
                 {
@@ -179,11 +210,14 @@ fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings:
         }
     }
     for ((load, other_load), (key, records)) in displaced {
-        let summary = format!(
-            "{topic}: producers {load} and {other_load} sent key k{key} to different partitions, expected one"
-        );
+        let problem = OrderViolation::KeySplitBetweenProducers {
+            topic: topic.to_owned(),
+            producer: load,
+            other_producer: other_load,
+            key,
+        };
         let anomaly =
-            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(load, other_load).whole()], summary);
+            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(load, other_load).whole()], problem);
         findings.anomaly(anomaly.in_topic(topic).with_record_count(records));
     }
 }
@@ -217,15 +251,12 @@ impl Check for KeyOrder {
             };
             for (load, (records, earliest)) in &moved.by_workload {
                 // Another partition count explains a move only to the partition that the key's hash then selects.
-                let mut own = sent.iter().filter(|record| record.1.load() == *load);
-                let is_hashed = own.all(|record| follows_hash(*record, topic, model));
+                let mut of_producer = sent.iter().filter(|record| record.1.load() == *load);
+                let is_hashed = of_producer.all(|record| follows_hash(*record, topic, model));
                 let scope =
                     if is_hashed { Some(Subject::Keys(topic.into()).at(earliest.0 as i64)) } else { None };
-                let summary = format!(
-                    "{topic}: expected each key of a producer in one partition, but {}",
-                    moved.describe()
-                );
-                let anomaly = Anomaly::new(kind, scope, summary).in_topic(topic);
+                let problem = OrderViolation::KeysMoved { topic: topic.to_owned(), moved: moved.clone() };
+                let anomaly = Anomaly::new(kind, scope, problem).in_topic(topic);
                 findings.anomaly(Anomaly {
                     detail: format!(", and {}", moved.describe()),
                     ..anomaly.with_record_count(*records)
@@ -277,25 +308,29 @@ impl ProducerOrder {
                 continue;
             }
             findings.examined += 1;
-            let Some(known) = last.get_mut(&value.producer()) else {
+            let Some(highest) = last.get_mut(&value.producer()) else {
                 last.insert(value.producer(), (offset, value.n()));
                 continue;
             };
             findings.evaluations += 1;
-            let (old_offset, old_n) = *known;
+            let (old_offset, old_n) = *highest;
             let is_in_order = (offset > old_offset) == (value.n() > old_n);
             if offset > old_offset {
-                *known = (offset, value.n());
+                *highest = (offset, value.n());
             }
             if is_in_order {
                 continue;
             }
             let n = value.n();
             let producer = value.producer();
-            let summary = format!(
-                "{partition}: record {n} of producer {producer} is at offset {offset} and record {old_n} at \
-                 {old_offset}, expected send order"
-            );
+            let problem = OrderViolation::SeenOutOfOrder {
+                partition: partition.clone(),
+                record: n,
+                producer,
+                offset,
+                old_record: old_n,
+                old_offset,
+            };
             let mut scopes = Vec::from(Scope::of_record(partition, Value::new(producer, n.min(old_n))));
             let locations = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
             scopes.extend(
@@ -314,13 +349,13 @@ impl ProducerOrder {
                 AnomalyKind::Reordered
             };
             if scopes.len() > 2 {
-                *known = (offset, n);
+                *highest = (offset, n);
             }
             if is_false_duplicate {
                 scopes.push(Subject::Records(None).at(value.0 as i64));
             }
             let offsets = offset.min(old_offset)..offset.max(old_offset) + 1;
-            findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offsets).since(0));
+            findings.anomaly(Anomaly::new(kind, scopes, problem).at(log, offsets).since(0));
         }
     }
 }
@@ -374,17 +409,20 @@ impl Check for ProducerOrder {
                 let partition = &log.id.partition;
                 let n = value.n();
                 let producer = value.producer();
-                let summary = format!(
-                    "{partition}: records of producer {producer} are not in send order: record {n} is at \
-                     offset {offset}, and one sent before it at offset {last}"
-                );
+                let problem = OrderViolation::WrittenOutOfOrder {
+                    partition: partition.clone(),
+                    producer,
+                    record: n,
+                    offset,
+                    last,
+                };
                 // Only a delay of the earlier record can change the order, unless sequence numbers were
                 // involved.
                 let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];
                 let scopes =
                     suspects.into_iter().flatten().flat_map(|suspect| Scope::of_record(partition, suspect));
                 findings.anomaly(
-                    Anomaly::new(AnomalyKind::Reordered, scopes, summary).at(index, offset..offset + 1),
+                    Anomaly::new(AnomalyKind::Reordered, scopes, problem).at(index, offset..offset + 1),
                 );
             }
         }

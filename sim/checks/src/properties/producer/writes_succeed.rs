@@ -8,10 +8,26 @@ use broker::wire::{ClientError, ErrorCode};
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::log::report_absent;
 use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum WriteViolation {
+    #[error(
+        "{host}: {records} records for {topic} fail with {error}, although no configured limit was reached"
+    )]
+    SendsFailed { host: String, records: u64, topic: String, error: ClientError },
+    #[error(
+        "{records} records for {partition} were acknowledged, but the Produce response has no base offset"
+    )]
+    AckedWithoutOffset { records: usize, partition: TopicPartition },
+    #[error("{host} exits with {error}")]
+    Exited { host: String, error: String },
+}
 
 /// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
 /// Source: H-1, extended by this project.
@@ -44,12 +60,14 @@ fn report_failed(
     let name = model.name(host);
     let records = values.len() as u64;
     findings.count_comparison(records);
-    let summary = format!(
-        "{name}: {records} records for {} fail with {error}, although no configured limit was reached",
-        partition.topic
-    );
+    let problem = WriteViolation::SendsFailed {
+        host: name,
+        records,
+        topic: partition.topic.to_string(),
+        error: *error,
+    };
     let anomaly =
-        Anomaly::new(kind, [Subject::Response(host).whole()], summary).in_log(model.log_of(&partition));
+        Anomaly::new(kind, [Subject::Response(host).whole()], problem).in_log(model.log_of(&partition));
     let anomaly = Anomaly { is_indeterminate: !is_definite, ..anomaly };
     findings.anomaly(anomaly.reported_under(partition).with_record_count(records));
 }
@@ -94,12 +112,11 @@ impl Check for WritesSucceed {
                 {
                     // Only a duplicate sequence number, or a response about a deleted topic, comes without an
                     // offset.
-                    let summary = format!(
-                        "{} records for {partition} were acknowledged, but the Produce response has no \
-                         base offset",
-                        values.len()
-                    );
-                    findings.report(event, model, model.log_of(partition), summary);
+                    let problem = WriteViolation::AckedWithoutOffset {
+                        records: values.len(),
+                        partition: partition.clone(),
+                    };
+                    findings.report(event, model, model.log_of(partition), problem);
                 }
             }
             _ => {}
@@ -134,8 +151,8 @@ impl Check for NoFatalErrors {
             _ => return,
         };
         findings.count_comparison(1);
-        let summary = format!("{} exits with {error}", model.name(host));
-        findings.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], summary));
+        let problem = WriteViolation::Exited { host: model.name(host), error };
+        findings.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], problem));
     }
 
     fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {

@@ -6,31 +6,47 @@
 //! - `commit-in-own-epoch` (Q-10): a leader's first commit includes a record of its own epoch.
 
 use broker::collections::VecSet;
-use broker::ids::Offset;
+use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::{Observation, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, ModelStep, Replica};
+use thiserror::Error;
 
-use crate::properties::log::agrees_below_high_watermark;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum QuorumCommitViolation {
+    #[error(
+        "{host}: a metadata log batch differs from the one that the leader of its epoch wrote at that \
+         offset"
+    )]
+    BatchDiffers { host: String },
+    #[error(
+        "{host} committed the metadata log up to offset {to}, which only {durable} of {voters} voters have \
+         flushed, expected a majority"
+    )]
+    CommitWithoutMajority { host: String, to: Offset, durable: usize, voters: usize },
+    #[error(
+        "{host} replaces its log with a snapshot that ends at {to}, below its high watermark \
+         {high_watermark} (metadata log)"
+    )]
+    SnapshotBelowCommit { host: String, to: Offset, high_watermark: Offset },
+    #[error("{host} truncates its log to {to}, below its high watermark {high_watermark} (metadata log)")]
+    TruncationBelowCommit { host: String, to: Offset, high_watermark: Offset },
+    #[error(
+        "{host} leads epoch {leader_epoch} and committed the metadata log up to offset {to}, where the last \
+         record is of epoch {epoch}, expected one of its own epoch"
+    )]
+    CommitOfOlderEpoch { host: String, leader_epoch: LeaderEpoch, to: Offset, epoch: LeaderEpoch },
+}
 
 /// Two metadata logs that have the same epoch at an offset are identical up to that offset. Source: Q-5,
 /// KIP-595, VK `NoLogDivergence`.
 #[derive(Debug, Default)]
 pub struct QuorumLogMatching {
     reported: VecSet<HostId>,
-}
-
-/// Returns a description of the conflict if a node's high watermark contradicts what was committed earlier.
-pub(super) fn find_conflict(step: &ModelStep, log: &LogModel, host: HostId) -> Option<&'static str> {
-    if step.conflict.is_some() {
-        return Some("a leader commits records that conflict with already committed ones");
-    }
-    if agrees_below_high_watermark(log, host) != Some(false) {
-        return None;
-    }
-    Some("the log differs from the committed one below its high watermark")
 }
 
 /// Returns whether the voter has synced the leader's log up to `boundary`.
@@ -52,12 +68,8 @@ impl Check for QuorumLogMatching {
         };
         findings.count_comparison(1);
         if (step.matches_leader == Some(false) || step.other_leader.is_some()) && self.reported.insert(host) {
-            let summary = format!(
-                "{}: a metadata log batch differs from the one that the leader of its epoch wrote at that \
-                 offset",
-                model.name(host)
-            );
-            findings.report(event, model, Some(index), summary);
+            let problem = QuorumCommitViolation::BatchDiffers { host: model.name(host) };
+            findings.report(event, model, Some(index), problem);
         }
     }
 }
@@ -97,11 +109,8 @@ impl Check for QuorumCommitOnMajority {
         }
         let name = model.name(host);
         let voters = view.isr.len();
-        let summary = format!(
-            "{name} committed the metadata log up to offset {to}, which only {durable} of {voters} voters \
-             have flushed, expected a majority"
-        );
-        findings.report(event, model, Some(index), summary);
+        let problem = QuorumCommitViolation::CommitWithoutMajority { host: name, to: *to, durable, voters };
+        findings.report(event, model, Some(index), problem);
     }
 }
 
@@ -127,16 +136,13 @@ impl Check for NoTruncationBelowCommit {
         if *to >= high_watermark {
             return;
         }
-        let how = if *reason == TruncationReason::Snapshot {
-            "replaces its log with a snapshot that ends at"
+        let host = model.name(host);
+        let problem = if *reason == TruncationReason::Snapshot {
+            QuorumCommitViolation::SnapshotBelowCommit { host, to: *to, high_watermark }
         } else {
-            "truncates its log to"
+            QuorumCommitViolation::TruncationBelowCommit { host, to: *to, high_watermark }
         };
-        let summary = format!(
-            "{} {how} {to}, below its high watermark {high_watermark} (metadata log)",
-            model.name(host)
-        );
-        findings.report_offsets(event, model, step.log, summary, *to..high_watermark);
+        findings.report_offsets(event, model, step.log, problem, *to..high_watermark);
     }
 }
 
@@ -160,13 +166,13 @@ impl Check for CommitInOwnEpoch {
         if epoch == view.leader_epoch {
             return;
         }
-        let summary = format!(
-            "{} leads epoch {} and committed the metadata log up to offset {to}, where the last record is \
-             of epoch {epoch}, expected one of its own epoch",
-            model.name(host),
-            view.leader_epoch
-        );
-        findings.report_offsets(event, model, Some(index), summary, to - 1..*to);
+        let problem = QuorumCommitViolation::CommitOfOlderEpoch {
+            host: model.name(host),
+            leader_epoch: view.leader_epoch,
+            to: *to,
+            epoch,
+        };
+        findings.report_offsets(event, model, Some(index), problem, to - 1..*to);
     }
 }
 

@@ -11,10 +11,47 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
 use state::{LogModel, Model, ModelStep, Replica};
+use thiserror::Error;
 
-use super::commit::find_conflict;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest};
+use crate::properties::log::agrees_below_high_watermark;
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum DurabilityViolation {
+    #[error("a leader commits records that conflict with already committed ones (metadata log)")]
+    ConflictingCommit,
+    #[error("the log differs from the committed one below its high watermark (metadata log)")]
+    DiffersFromCommitted,
+    #[error("no voter has the newest committed record any more (metadata log)")]
+    CommitOnNoVoter,
+    #[error("a leader of the quorum lacks committed records (metadata log)")]
+    LeaderIncomplete,
+    #[error("its high watermark decreases from {from} to {to} (metadata log)")]
+    HighWatermarkDecreased { from: Offset, to: Offset },
+    #[error("it exposes high watermark {to} after an earlier leader exposed {before} (metadata log)")]
+    ExposedHighWatermarkDecreased { to: Offset, before: Offset },
+    #[error(
+        "the metadata offset that its controller has applied decreases from {from} to {to} (metadata log)"
+    )]
+    ControllerOffsetDecreased { from: Offset, to: Offset },
+    #[error("the metadata offset that it has applied decreases from {from} to {to} (metadata log)")]
+    AppliedOffsetDecreased { from: Offset, to: Offset },
+    #[error("{host} fetches the metadata log at offset {offset}, but has synced it only up to {flushed}")]
+    FetchedBeforeSync { host: String, offset: Offset, flushed: Offset },
+}
+
+/// Returns the conflict if a node's high watermark contradicts what was committed earlier.
+fn find_conflict(step: &ModelStep, log: &LogModel, host: HostId) -> Option<DurabilityViolation> {
+    if step.conflict.is_some() {
+        return Some(DurabilityViolation::ConflictingCommit);
+    }
+    if agrees_below_high_watermark(log, host) != Some(false) {
+        return None;
+    }
+    Some(DurabilityViolation::DiffersFromCommitted)
+}
 
 /// No leader of the latest epoch lacks a committed record or commits conflicting records. Every
 /// node's log matches the committed log below its high watermark. The latest committed record is always
@@ -53,26 +90,26 @@ impl Check for QuorumCommitDurable {
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some((index, log)), Some(host)) = (model.metadata_log(), event.host) else { return };
-        let description = match &event.data {
+        let problem = match &event.data {
             EventData::Node(Observation::QuorumRoleChanged { role: QuorumRole::Leader, .. }) => None,
             EventData::Node(Observation::QuorumRoleChanged { .. }) => return,
             EventData::Node(_) if step.log != Some(index) => return,
             EventData::Node(Observation::HighWatermark { .. }) => find_conflict(step, log, host),
-            _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
+            _ => is_commit_lost(log, model).then_some(DurabilityViolation::CommitOnNoVoter),
         };
         findings.evaluations += u64::from(log.committed.end() > 0);
         findings.examined += 1;
-        let report = |kind, description| {
-            let summary = format!("{}: {description} (metadata log)", model.name(host));
-            Anomaly::new(kind, [Subject::Quorum.whole()], summary).in_log(index)
+        let report = |kind, problem| {
+            let problem = Problem::about(model.name(host), problem);
+            Anomaly::new(kind, [Subject::Quorum.whole()], problem).in_log(index)
         };
         if step.is_quorum_incomplete {
             let from = log.start;
             let to = log.committed.end();
-            let lost = report(AnomalyKind::Lost, "a leader of the quorum lacks committed records");
+            let lost = report(AnomalyKind::Lost, DurabilityViolation::LeaderIncomplete);
             findings.anomaly(lost.at(index, from..to).with_record_count((to - from) as u64));
-        } else if let Some(description) = description {
-            findings.anomaly(report(AnomalyKind::Incomplete, description));
+        } else if let Some(problem) = problem {
+            findings.anomaly(report(AnomalyKind::Incomplete, problem));
         }
     }
 }
@@ -95,10 +132,9 @@ pub struct QuorumHighWatermarkMonotone {
     reported_offsets: Vec<ReportedOffsets>,
 }
 
-/// Stores `now` in `last`, and returns a description of the violation if it is lower than the previous value.
-fn check_monotone(last: &mut Option<Offset>, now: Offset, description: &str) -> Option<String> {
-    let before = last.replace(now).filter(|before| *before > now)?;
-    Some(format!("{description} decreases from {before} to {now}"))
+/// Stores `now` in `last`, and returns the previous value if that is higher.
+fn replace_offset(last: &mut Option<Offset>, now: Offset) -> Option<Offset> {
+    last.replace(now).filter(|before| *before > now)
 }
 
 impl Check for QuorumHighWatermarkMonotone {
@@ -114,14 +150,15 @@ impl Check for QuorumHighWatermarkMonotone {
         let reported_offsets = slot(&mut self.reported_offsets, host.0 as usize);
         let problem = match &event.data {
             EventData::Node(Observation::HighWatermark { to, .. }) => {
-                let mut problem = check_monotone(&mut reported_offsets.committed, *to, "its high watermark");
+                let higher = replace_offset(&mut reported_offsets.committed, *to);
+                let mut problem =
+                    higher.map(|from| DurabilityViolation::HighWatermarkDecreased { from, to: *to });
                 if step.is_current_leader {
                     let before = self.exposed;
                     self.exposed = before.max(*to);
                     if *to < before && problem.is_none() {
-                        problem = Some(format!(
-                            "it exposes high watermark {to} after an earlier leader exposed {before}"
-                        ));
+                        problem =
+                            Some(DurabilityViolation::ExposedHighWatermarkDecreased { to: *to, before });
                     }
                 }
                 problem
@@ -129,24 +166,20 @@ impl Check for QuorumHighWatermarkMonotone {
             EventData::Node(Observation::MetadataCommitted { offset, .. })
                 if model.node_of(host).is_some() =>
             {
-                check_monotone(
-                    &mut reported_offsets.applied,
-                    *offset,
-                    "the metadata offset that its controller has applied",
-                )
+                let higher = replace_offset(&mut reported_offsets.applied, *offset);
+                higher.map(|from| DurabilityViolation::ControllerOffsetDecreased { from, to: *offset })
             }
-            EventData::Node(Observation::MetadataApplied { offset, .. }) => check_monotone(
-                &mut reported_offsets.digested,
-                *offset,
-                "the metadata offset that it has applied",
-            ),
+            EventData::Node(Observation::MetadataApplied { offset, .. }) => {
+                let higher = replace_offset(&mut reported_offsets.digested, *offset);
+                higher.map(|from| DurabilityViolation::AppliedOffsetDecreased { from, to: *offset })
+            }
             EventData::Node(_) => return,
             _ => {
                 *reported_offsets = ReportedOffsets::default();
                 return;
             }
         };
-        let problem = problem.map(|problem| format!("{}: {problem} (metadata log)", model.name(host)));
+        let problem = problem.map(|problem| Problem::about(model.name(host), problem));
         findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }
 }
@@ -178,10 +211,8 @@ impl Check for SyncedBeforePromised {
         let flushed: Offset = log.replica(host).map_or(0, |replica| replica.flushed);
         if *offset > flushed && self.reported.insert(host) {
             let name = model.name(host);
-            let summary = format!(
-                "{name} fetches the metadata log at offset {offset}, but has synced it only up to {flushed}"
-            );
-            findings.report_offsets(event, model, Some(index), summary, flushed..*offset);
+            let problem = DurabilityViolation::FetchedBeforeSync { host: name, offset: *offset, flushed };
+            findings.report_offsets(event, model, Some(index), problem, flushed..*offset);
         }
     }
 }

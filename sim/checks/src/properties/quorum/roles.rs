@@ -6,13 +6,44 @@
 
 use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::ids::{LeaderEpoch, NodeId};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::{Observation, QuorumRole};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, HostKind};
 use state::{EndOfRun, EvidenceStep, Model, ModelStep, QuorumState};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::problem::display_or;
+use crate::{Check, Findings, Interest, Problem, Violation};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum RoleViolation {
+    #[error("leads epoch {epoch} but grants a pre-vote to {candidate}")]
+    LeaderGrantsPreVote { epoch: LeaderEpoch, candidate: NodeId },
+    #[error("bumps the quorum epoch to {epoch} with pre-votes from only {grants} of {voters} voters")]
+    CandidateWithoutMajority { epoch: LeaderEpoch, grants: usize, voters: usize },
+    #[error("recognizes first {first} and then {leader} as the leader of epoch {epoch} (metadata quorum)")]
+    TwoLeadersInEpoch { first: NodeId, leader: NodeId, epoch: LeaderEpoch },
+    #[error("is not a voter but becomes {role:?} (metadata quorum)")]
+    ObserverActsAsVoter { role: QuorumRole },
+    #[error(
+        "becomes {role:?} in epoch {epoch} with leader id {}, which contradicts that role (metadata quorum)",
+        display_or(leader, "none")
+    )]
+    InconsistentLeader { role: QuorumRole, epoch: LeaderEpoch, leader: Option<NodeId> },
+    #[error(
+        "becomes {role:?} in epoch {epoch} {}, which is not a legal transition (metadata quorum)",
+        before.map_or("at boot".to_owned(), |state| format!("from {:?} in epoch {}", state.role, state.epoch))
+    )]
+    IllegalTransition { role: QuorumRole, epoch: LeaderEpoch, before: Option<QuorumState> },
+    #[error(
+        "{first} and {second} are both the active controller for {} ms ({} ms are allowed)",
+        lasted.as_millis(),
+        bound.as_millis()
+    )]
+    TwoActiveControllers { first: String, second: String, lasted: Duration, bound: Duration },
+}
 
 /// A node bumps the epoch and becomes a candidate only after a majority of its voter set granted it a
 /// pre-vote in the previous epoch, and a leader never grants a pre-vote. The epoch therefore stays the same
@@ -44,7 +75,7 @@ impl PreVoteQuiet {
         candidate: NodeId,
         model: &Model,
         findings: &mut Findings,
-    ) -> Option<String> {
+    ) -> Option<RoleViolation> {
         findings.evaluations += 1;
         let (in_epoch, hosts) = self.granted.entry(candidate).or_default();
         if *in_epoch < epoch {
@@ -58,7 +89,7 @@ impl PreVoteQuiet {
         if !model.leads_quorum(host) {
             return None;
         }
-        Some(format!("leads epoch {epoch} but grants a pre-vote to {candidate}"))
+        Some(RoleViolation::LeaderGrantsPreVote { epoch, candidate })
     }
 
     /// Checks that a node that becomes a candidate in `epoch` had a majority of pre-votes.
@@ -69,7 +100,7 @@ impl PreVoteQuiet {
         step: &ModelStep,
         model: &Model,
         findings: &mut Findings,
-    ) -> Option<String> {
+    ) -> Option<RoleViolation> {
         let before = step.quorum_state_before.filter(|before| before.epoch < epoch)?;
         if self.asked_old_voter.contains(&host) || lacks_pre_vote(host, model) {
             return None;
@@ -89,7 +120,7 @@ impl PreVoteQuiet {
             return None;
         }
 
-        Some(format!("bumps the quorum epoch to {epoch} with pre-votes from only {grants} of {all} voters"))
+        Some(RoleViolation::CandidateWithoutMajority { epoch, grants, voters: all })
     }
 }
 
@@ -121,9 +152,9 @@ impl Check for PreVoteQuiet {
             _ => return,
         };
         findings.examined += 1;
-        if let Some(description) = problem {
-            let summary = format!("{}: {description}", model.name(host));
-            findings.report(event, model, None, summary);
+        if let Some(problem) = problem {
+            let problem = Problem::about(model.name(host), problem);
+            findings.report(event, model, None, problem);
         }
     }
 }
@@ -140,11 +171,16 @@ pub struct QuorumRolesLegal {
 }
 
 impl QuorumRolesLegal {
-    fn check_single_leader(&mut self, host: HostId, now: &QuorumState, model: &Model) -> Option<String> {
+    fn check_single_leader(
+        &mut self,
+        host: HostId,
+        now: &QuorumState,
+        model: &Model,
+    ) -> Option<RoleViolation> {
         let leader = now.leader?;
-        let (epoch, known) = self.known_leaders.insert(host, (now.epoch, leader))?;
-        if epoch == now.epoch && known != leader && !model.cluster().may_elect_again(epoch) {
-            Some(format!("recognizes first {known} and then {leader} as the leader of epoch {epoch}"))
+        let (epoch, first) = self.known_leaders.insert(host, (now.epoch, leader))?;
+        if epoch == now.epoch && first != leader && !model.cluster().may_elect_again(epoch) {
+            Some(RoleViolation::TwoLeadersInEpoch { first, leader, epoch })
         } else {
             None
         }
@@ -201,24 +237,20 @@ impl Check for QuorumRolesLegal {
         let role = now.role;
         let epoch = now.epoch;
         let twice = self.check_single_leader(host, &now, model);
-        let description = if !may_vote && !matches!(role, QuorumRole::Unattached | QuorumRole::Follower) {
-            format!("is not a voter but becomes {role:?}")
+        let problem = if !may_vote && !matches!(role, QuorumRole::Unattached | QuorumRole::Follower) {
+            RoleViolation::ObserverActsAsVoter { role }
         } else if !has_consistent_leader(&now, node) {
-            let leader = now.leader.map_or("none".to_owned(), |leader| leader.to_string());
-            format!("becomes {role:?} in epoch {epoch} with leader id {leader}, which contradicts that role")
+            RoleViolation::InconsistentLeader { role, epoch, leader: now.leader }
         } else if !is_legal_transition(step.quorum_state_before.as_ref(), &now) {
-            let before = step.quorum_state_before;
-            let from =
-                before.map_or("at boot".to_owned(), |b| format!("from {:?} in epoch {}", b.role, b.epoch));
-            format!("becomes {role:?} in epoch {epoch} {from}, which is not a legal transition")
+            RoleViolation::IllegalTransition { role, epoch, before: step.quorum_state_before }
         } else if let Some(twice) = twice {
             twice
         } else {
             return;
         };
         if self.reported.insert(host) {
-            let summary = format!("{} {description} (metadata quorum)", model.name(host));
-            findings.report(event, model, None, summary);
+            let problem = Problem::by(model.name(host), problem);
+            findings.report(event, model, None, problem);
         }
     }
 }
@@ -247,8 +279,8 @@ impl SingleActiveController {
         Some([both.next()?, both.next()?])
     }
 
-    /// Returns the start and a description of the current overlap if it exceeds the bound at `now`.
-    fn exceeded_bound(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
+    /// Returns the start and the problem of the current overlap if it exceeds the bound at `now`.
+    fn exceeded_bound(&self, now: Instant, model: &Model) -> Option<(Instant, RoleViolation)> {
         let (since, [first, second]) = self.since?;
         let lasted = now - since;
         let timeout = model.config().plan.first_controller_config().quorum_fetch_timeout;
@@ -260,12 +292,8 @@ impl SingleActiveController {
         }
         let first = model.name(first);
         let second = model.name(second);
-        let ms = lasted.as_millis();
-        let bound = bound.as_millis();
-        let description = format!(
-            "{first} and {second} are both the active controller for {ms} ms ({bound} ms are allowed)"
-        );
-        Some((since, description))
+        let problem = RoleViolation::TwoActiveControllers { first, second, lasted, bound };
+        Some((since, problem))
     }
 
     fn update_overlap(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
@@ -273,9 +301,9 @@ impl SingleActiveController {
             (Some(_), Some(_)) | (None, None) => {}
             (Some(both), None) => self.since = Some((event.at, both)),
             (None, Some(_)) => {
-                if let Some((since, summary)) = self.exceeded_bound(event.at, model) {
+                if let Some((since, problem)) = self.exceeded_bound(event.at, model) {
                     findings.violation(with_overlap_start(
-                        Violation::detected_at(event, model, None, summary),
+                        Violation::detected_at(event, model, None, problem),
                         since,
                     ));
                 }
@@ -323,9 +351,9 @@ impl Check for SingleActiveController {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        if let Some((since, summary)) = self.exceeded_bound(end.at, model) {
+        if let Some((since, problem)) = self.exceeded_bound(end.at, model) {
             findings
-                .violation(with_overlap_start(Violation::detected_at_end(end, model, None, summary), since));
+                .violation(with_overlap_start(Violation::detected_at_end(end, model, None, problem), since));
         }
     }
 }

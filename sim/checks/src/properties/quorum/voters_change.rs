@@ -1,13 +1,25 @@
 //! `voters-one-at-a-time`: the metadata quorum's voter set changes by one voter at a time.
 
 use broker::collections::VecMap;
-use broker::ids::{NodeId, Offset};
+use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{Model, ModelStep, node_ids};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum VoterChangeViolation {
+    #[error("the voter set changes from {old:?} to {new:?} in one step, expected one voter at a time")]
+    SeveralVotersChanged { old: Vec<i32>, new: Vec<i32> },
+    #[error("the voter set changes at offset {offset} before the change at offset {old_offset} is committed")]
+    PreviousChangeUncommitted { offset: Offset, old_offset: Offset },
+    #[error("the voter set changes before any record of epoch {epoch} is committed")]
+    EpochUncommitted { epoch: LeaderEpoch },
+}
 
 /// A leader writes a new voter set only if the previous one is committed, a record of its own epoch is
 /// committed, and the two sets differ by one voter. Every majority of one set then overlaps every majority of
@@ -15,7 +27,7 @@ use crate::{Check, Findings, Interest};
 #[derive(Debug, Default)]
 pub struct VotersOneAtATime {
     /// Each node's latest voter set, with the offset of its record.
-    known: VecMap<HostId, (Offset, Vec<NodeId>)>,
+    voter_sets: VecMap<HostId, (Offset, Vec<NodeId>)>,
 }
 
 fn check_voter_change(
@@ -25,30 +37,24 @@ fn check_voter_change(
     old_offset: Offset,
     old: &[NodeId],
     new: &[NodeId],
-) -> Option<String> {
+) -> Option<VoterChangeViolation> {
     let removed = old.iter().filter(|voter| !new.contains(voter)).count();
     let added = new.iter().filter(|voter| !old.contains(voter)).count();
     if removed + added > 1 {
-        return Some(format!(
-            "the voter set changes from {:?} to {:?} in one step, expected one voter at a time",
-            node_ids(old),
-            node_ids(new)
-        ));
+        return Some(VoterChangeViolation::SeveralVotersChanged { old: node_ids(old), new: node_ids(new) });
     }
     let (_, log) = model.metadata_log()?;
     let replica = log.replica(host)?;
     let high_watermark = replica.high_watermark;
     if removed + added == 1 && old_offset >= high_watermark {
-        return Some(format!(
-            "the voter set changes at offset {offset} before the change at offset {old_offset} is committed"
-        ));
+        return Some(VoterChangeViolation::PreviousChangeUncommitted { offset, old_offset });
     }
     let epoch = model.quorum_state(host)?.epoch;
     let committed = replica.chain.epoch_at(high_watermark - 1);
     if removed + added != 1 || committed == Some(epoch) {
         return None;
     }
-    Some(format!("the voter set changes before any record of epoch {epoch} is committed"))
+    Some(VoterChangeViolation::EpochUncommitted { epoch })
 }
 
 impl Check for VotersOneAtATime {
@@ -61,16 +67,16 @@ impl Check for VotersOneAtATime {
         let (offset, voters) = match &event.data {
             EventData::Node(Observation::VotersChanged { offset, voters }) => (*offset, voters),
             EventData::Node(Observation::VotersKnown { offset, voters }) => {
-                self.known.insert(host, (*offset, voters.clone()));
+                self.voter_sets.insert(host, (*offset, voters.clone()));
                 return;
             }
             EventData::World(WorldEvent::Started { .. }) => {
-                self.known.remove(&host);
+                self.voter_sets.remove(&host);
                 return;
             }
             _ => return,
         };
-        let before = self.known.insert(host, (offset, voters.clone()));
+        let before = self.voter_sets.insert(host, (offset, voters.clone()));
         let Some((old_offset, old)) = before else { return };
         // Followers may fetch, or truncate, several changes at once.
         let leads = model.leads_quorum(host);
@@ -78,7 +84,7 @@ impl Check for VotersOneAtATime {
             return;
         }
         let problem = check_voter_change(model, host, offset, old_offset, &old, voters);
-        let problem = problem.map(|problem| format!("{}: {problem}", model.name(host)));
+        let problem = problem.map(|problem| Problem::about(model.name(host), problem));
         findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }
 }

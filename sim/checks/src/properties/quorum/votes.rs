@@ -10,18 +10,37 @@ use broker::trace::{AppendRole, Observation, QuorumRole};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
 
-/// Returns a description of the violation if two votes in one epoch differ.
-fn check_same_vote(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
-    if known == vote {
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum VoteViolation {
+    #[error("voted for node {first} and then for node {vote} in quorum epoch {epoch}, expected one vote")]
+    VotedTwice { first: NodeId, vote: NodeId, epoch: LeaderEpoch },
+    #[error("{host}: nodes {first} and {leader} both lead the metadata quorum in epoch {epoch}")]
+    TwoLeaders { host: String, first: NodeId, leader: NodeId, epoch: LeaderEpoch },
+    #[error("grants its vote for epoch {epoch} to node {candidate} before the vote is durable")]
+    VoteNotDurable { epoch: LeaderEpoch, candidate: NodeId },
+    #[error("goes back to quorum epoch {epoch} from epoch {newest_epoch} (metadata quorum)")]
+    EpochDecreased { epoch: LeaderEpoch, newest_epoch: LeaderEpoch },
+    #[error(
+        "is {role:?} in epoch {epoch}, but has {} on disk (metadata quorum)",
+        durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"))
+    )]
+    EpochNotPersisted { role: QuorumRole, epoch: LeaderEpoch, durable: Option<LeaderEpoch> },
+    #[error("persists quorum epoch {epoch} after the newer epoch {before} (metadata quorum)")]
+    PersistedEpochDecreased { epoch: LeaderEpoch, before: LeaderEpoch },
+}
+
+/// Returns a problem if two votes in one epoch differ.
+fn check_same_vote(first: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<VoteViolation> {
+    if first == vote {
         return None;
     }
 
-    Some(format!(
-        "voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote"
-    ))
+    Some(VoteViolation::VotedTwice { first, vote, epoch })
 }
 
 /// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in
@@ -52,12 +71,11 @@ impl Check for QuorumElectionSafety {
         findings.examined += 1;
         let Some(leader) = leader else { return };
         findings.evaluations += 1;
-        let known = *self.leaders.entry(epoch).or_insert(leader);
-        if known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch) {
+        let first = *self.leaders.entry(epoch).or_insert(leader);
+        if first != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch) {
             let name = model.name(host);
-            let summary =
-                format!("{name}: nodes {known} and {leader} both lead the metadata quorum in epoch {epoch}");
-            findings.report(event, model, None, summary);
+            let problem = VoteViolation::TwoLeaders { host: name, first, leader, epoch };
+            findings.report(event, model, None, problem);
         }
     }
 }
@@ -88,19 +106,17 @@ impl Check for OneVote {
             }
             Observation::VoteGranted { epoch, candidate } => {
                 let key = (host, model.metadata_log_generation(host), *epoch);
-                let known = *self.granted_votes.entry(key).or_insert(*candidate);
+                let first = *self.granted_votes.entry(key).or_insert(*candidate);
                 let early = if self.persisted_votes.get(&key) != Some(candidate) {
-                    Some(format!(
-                        "grants its vote for epoch {epoch} to node {candidate} before the vote is durable"
-                    ))
+                    Some(VoteViolation::VoteNotDurable { epoch: *epoch, candidate: *candidate })
                 } else {
                     None
                 };
-                check_same_vote(known, *candidate, *epoch).or(early)
+                check_same_vote(first, *candidate, *epoch).or(early)
             }
             _ => return,
         };
-        let problem = problem.map(|problem| format!("{} {problem}", model.name(host)));
+        let problem = problem.map(|problem| Problem::by(model.name(host), problem));
         findings.compared(event, model, None, problem);
     }
 }
@@ -123,19 +139,18 @@ impl QuorumEpochMonotone {
         role: QuorumRole,
         step: &ModelStep,
         model: &Model,
-    ) -> Option<String> {
+    ) -> Option<VoteViolation> {
         let durable = self.persisted_epochs.get(&(host, model.metadata_log_generation(host))).copied();
         let before = step.quorum_state_before.map(|before| before.epoch);
         if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
-            return Some(format!("goes back to quorum epoch {epoch} from epoch {newest}"));
+            return Some(VoteViolation::EpochDecreased { epoch, newest_epoch: newest });
         }
         let needs_persisted_epoch =
             matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
         if !needs_persisted_epoch || durable == Some(epoch) {
             return None;
         }
-        let durable = durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"));
-        Some(format!("is {role:?} in epoch {epoch}, but has {durable} on disk"))
+        Some(VoteViolation::EpochNotPersisted { role, epoch, durable })
     }
 }
 
@@ -150,15 +165,14 @@ impl Check for QuorumEpochMonotone {
             Observation::QuorumStatePersisted { epoch, .. } => {
                 let key = (host, model.metadata_log_generation(host));
                 let higher_epoch = self.persisted_epochs.insert(key, *epoch).filter(|before| before > epoch);
-                higher_epoch
-                    .map(|before| format!("persists quorum epoch {epoch} after the newer epoch {before}"))
+                higher_epoch.map(|before| VoteViolation::PersistedEpochDecreased { epoch: *epoch, before })
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 self.check_role_epoch(host, *epoch, *role, step, model)
             }
             _ => return,
         };
-        let problem = problem.map(|problem| format!("{} {problem} (metadata quorum)", model.name(host)));
+        let problem = problem.map(|problem| Problem::by(model.name(host), problem));
         findings.compared(event, model, None, problem);
     }
 }

@@ -3,16 +3,39 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use broker::share::ShareChange;
 use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
 use state::ranges::{RangeMap, RangeSet};
 use state::{EndOfRun, Model, ModelStep, ShareKey, SharePartition};
+use thiserror::Error;
 
 use super::Changed;
 use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum DeliveryViolation {
+    #[error("{member} acquires offset {offset}, expected only offsets below the {bound} {end}")]
+    AcquiredUncommitted { member: String, offset: Offset, bound: &'static str, end: Offset },
+    #[error(
+        "{member} acquires offset {offset} of an aborted transaction, expected read_committed to skip it"
+    )]
+    AcquiredAborted { member: String, offset: Offset },
+    #[error("share group {group} processed offset {from} of {partition}, which is aborted")]
+    ProcessedAborted { group: String, from: Offset, partition: TopicPartition },
+    #[error(
+        "the start offset reached {passed}, but no member processed offset {first}, and it has no dead \
+         letter"
+    )]
+    Skipped { passed: Offset, first: Offset },
+    #[error("delivery stopped at offset {first}, expected it to reach the high watermark {high_watermark}")]
+    Stopped { first: Offset, high_watermark: Offset },
+    #[error("offset {from} was processed and has a dead letter, expected only one of these")]
+    ProcessedAndDeadLettered { from: Offset },
+}
 
 /// A member acquires nothing at or above the high watermark. With `read_committed` it acquires no aborted record, and nothing
 /// at or above the last stable offset. Source: KIP-932, KIP-98.
@@ -38,24 +61,24 @@ impl Check for ReadsCommitted {
         for (first, next) in records.iter().map(|range| (range.first_offset, range.last_offset + 1)) {
             findings.count_comparison((next - first) as u64);
             if next > end {
-                let text = format!(
-                    "{member} acquires offset {}, expected only offsets below the {name} {end}",
-                    next - 1
-                );
-                findings.violation(changed.violation(first.max(end)..next, &text));
+                let problem = DeliveryViolation::AcquiredUncommitted {
+                    member: member.to_string(),
+                    offset: next - 1,
+                    bound: name,
+                    end,
+                };
+                findings.violation(changed.violation(first.max(end)..next, problem));
             }
             let aborted = if *is_read_committed { log.aborted_ranges(first, next) } else { Vec::new() };
             for offsets in aborted.into_iter().map(|(from, to)| from.max(first)..to.min(next)) {
                 // A range can span records that compaction has removed.
                 let Some(offset) = log.first_readable(offsets.start, offsets.end, false) else { continue };
-                let text = format!(
-                    "{member} acquires offset {offset} of an aborted transaction, expected read_committed to skip it"
-                );
+                let problem = DeliveryViolation::AcquiredAborted { member: member.to_string(), offset };
                 let scopes = [Subject::Transactions(*index), Subject::Branch(*index)]
                     .map(|subject| subject.over(offsets.clone()));
                 findings.anomaly(
                     changed
-                        .anomaly(AnomalyKind::AbortedRead, scopes.into(), offsets, &text)
+                        .anomaly(AnomalyKind::AbortedRead, scopes.into(), offsets, problem)
                         .counting_readable(false),
                 );
             }
@@ -73,12 +96,13 @@ impl Check for ReadsCommitted {
             for (from, to) in
                 aborted.into_iter().flat_map(|(from, to)| partition.processed.overlaps(from, to))
             {
-                let summary = format!(
-                    "share group {group} processed offset {from} of {}, which is aborted",
-                    log.id.partition
-                );
+                let problem = DeliveryViolation::ProcessedAborted {
+                    group: group.to_string(),
+                    from,
+                    partition: log.id.partition.clone(),
+                };
                 let scope = Subject::Reads(*index, ReaderClass::Group(group.clone())).over(from..to);
-                let anomaly = Anomaly::new(AnomalyKind::AbortedRead, [scope], summary).at(*index, from..to);
+                let anomaly = Anomaly::new(AnomalyKind::AbortedRead, [scope], problem).at(*index, from..to);
                 findings.anomaly(anomaly.in_group(group).counting_readable(false));
             }
         }
@@ -128,10 +152,10 @@ impl DeliversAll {
         let Some(start) = model.first_share_start(key) else { return };
         let from = log.forks.iter().map(|fork| fork.offsets.start).fold(start, Offset::min);
         findings.count_comparison((to - from).max(0) as u64);
-        let anomaly = |kind, offsets: Range<Offset>, text: &str| {
+        let anomaly = |kind, offsets: Range<Offset>, problem: DeliveryViolation| {
             let scopes = Scope::of_unread_by(group, *index, offsets.clone(), is_read_committed);
-            let summary = format!("share group {group}, {}: {text}", log.id.partition);
-            Anomaly::new(kind, scopes, summary)
+            let problem = Problem::about(format!("share group {group}, {}", log.id.partition), problem);
+            Anomaly::new(kind, scopes, problem)
                 .at(*index, offsets)
                 .in_group(group)
                 .counting_readable(is_read_committed)
@@ -152,20 +176,15 @@ impl DeliversAll {
                     continue;
                 }
                 let Some(first) = log.first_readable(from, to, is_read_committed) else { continue };
-                let text = if is_passed {
-                    format!(
-                        "the start offset reached {passed}, but no member processed offset {first}, and it has no dead letter"
-                    )
+                let problem = if is_passed {
+                    DeliveryViolation::Skipped { passed, first }
                 } else {
-                    format!(
-                        "delivery stopped at offset {first}, expected it to reach the high watermark {}",
-                        range.end
-                    )
+                    DeliveryViolation::Stopped { first, high_watermark: range.end }
                 };
                 findings.anomaly(Anomaly {
                     is_passed,
                     occurred_at,
-                    ..anomaly(AnomalyKind::Unread, first..to, &text)
+                    ..anomaly(AnomalyKind::Unread, first..to, problem)
                 });
             }
         }
@@ -174,9 +193,8 @@ impl DeliversAll {
             .ranges()
             .flat_map(|range| partition.dead_letters.overlaps(range.start, range.end));
         for (from, to) in exhausted.flat_map(|(from, to)| partition.processed.overlaps(from, to)) {
-            let text =
-                format!("offset {from} was processed and has a dead letter, expected only one of these");
-            findings.anomaly(anomaly(AnomalyKind::Duplicate, from..to, &text));
+            let problem = DeliveryViolation::ProcessedAndDeadLettered { from };
+            findings.anomaly(anomaly(AnomalyKind::Duplicate, from..to, problem));
         }
     }
 }
@@ -201,9 +219,9 @@ impl Check for DeliversAll {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (group, spec) in &model.config().share_groups {
-            let mut own = model.shares().partitions.iter().filter(|((id, _), _)| id == group);
+            let mut partitions = model.shares().partitions.iter().filter(|((id, _), _)| id == group);
             if spec.members.iter().any(|member| member.work.poison.is_some())
-                && own.all(|(_, member)| member.poison.count() == 0)
+                && partitions.all(|(_, member)| member.poison.count() == 0)
             {
                 findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
             }

@@ -10,9 +10,70 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::ranges::RangeMap;
 use state::{InFlight, Model, ModelStep, ShareKey, batch_offsets};
+use thiserror::Error;
 
 use super::{ALL, Changed};
+use crate::problem::display_or;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum LockViolation {
+    #[error("offset {offset} changes at a former follower, expected it to read the stored state first")]
+    StateNotReloaded { offset: Offset },
+    #[error(
+        "offset {offset} is still locked after {} ms, expected {} ms",
+        held.as_millis(),
+        duration.as_millis()
+    )]
+    LockOverdue { offset: Offset, held: Duration, duration: Duration },
+    #[error(
+        "the lock of offset {offset} expires while its acknowledgement is being stored, expected it to wait \
+         for the result"
+    )]
+    ExpiredWhileStored { offset: Offset },
+    #[error(
+        "the lock of offset {offset} expires after {} ms, expected {} ms",
+        held.as_millis(),
+        duration.as_millis()
+    )]
+    ExpiredEarly { offset: Offset, held: Duration, duration: Duration },
+    #[error("{member} acquires offset {first}, expected it to stay with {other}")]
+    AcquiredWhileLocked { member: String, first: Offset, other: String },
+    #[error("{member} acquires offset {first}, expected it to wait until the last change is stored")]
+    AcquiredWhileStored { member: String, first: Offset },
+    #[error(
+        "{member} acknowledges offset {first}, expected an error, because {} holds it",
+        display_or(holder, "no member")
+    )]
+    AcknowledgedByOther { member: String, first: Offset, holder: Option<String> },
+    #[error("offset {offset} is delivered with count {count}, expected {next}")]
+    CountNotIncremented { offset: Offset, count: i16, next: i16 },
+    #[error("offset {offset} is delivered with count {count}, expected at most {max_limit}")]
+    CountAboveLimit { offset: Offset, count: i16, max_limit: i16 },
+    #[error(
+        "offset {offset} is delivered with count {count}, expected its last delivery to be alone, not one \
+         of {total} records"
+    )]
+    LastDeliveryNotAlone { offset: Offset, count: i16, total: i64 },
+    #[error("delivery {count} of {limit} has {size} records of a batch of {batch}, expected at most half")]
+    RedeliveryNotThrottled { count: i16, limit: i16, size: i64, batch: i64 },
+    #[error(
+        "offset {offset} is {state:?} with count {delivery_count} after {trigger}, expected {expected:?} \
+         after {count} of {limit} deliveries"
+    )]
+    WrongState {
+        offset: Offset,
+        state: RecordState,
+        delivery_count: i16,
+        trigger: Trigger,
+        expected: RecordState,
+        count: i16,
+        limit: i16,
+    },
+    #[error("offset {offset} is stored with delivery count {loaded}, expected {expected}")]
+    WrongStoredCount { offset: Offset, loaded: i16, expected: i16 },
+}
 
 /// The rounding error of a clock that runs at another speed.
 const CLOCK_ROUNDING: Duration = Duration::from_millis(1);
@@ -49,11 +110,8 @@ impl OneHolder {
             && changed.partition.loads.get(&changed.broker).is_some_and(|load| load.event < *resigned)
             && let Some((offsets, _)) = changed.before(ALL).next()
         {
-            let text = format!(
-                "offset {} changes at a former follower, expected it to read the stored state first",
-                offsets.start
-            );
-            findings.violation(changed.violation(offsets, &text));
+            let problem = LockViolation::StateNotReloaded { offset: offsets.start };
+            findings.violation(changed.violation(offsets, problem));
         }
     }
 
@@ -66,13 +124,12 @@ impl OneHolder {
             let InFlight { lock: Some(lock), write: None, .. } = record else { continue };
             let due = fault_free_since.max(lock.since + lock.duration);
             if changed.event.at > due + TIMER_SLACK {
-                let held = (changed.event.at - lock.since).as_millis();
-                let text = format!(
-                    "offset {} is still locked after {held} ms, expected {} ms",
-                    offsets.start,
-                    lock.duration.as_millis()
-                );
-                return findings.violation(changed.violation(offsets, &text));
+                let problem = LockViolation::LockOverdue {
+                    offset: offsets.start,
+                    held: changed.event.at - lock.since,
+                    duration: lock.duration,
+                };
+                return findings.violation(changed.violation(offsets, problem));
             }
         }
     }
@@ -82,17 +139,15 @@ fn holder(record: Option<&InFlight>) -> Option<&str> {
     Some(&record.filter(|record| record.state == RecordState::Acquired)?.lock.as_ref()?.member)
 }
 
-/// Describes why the lock of a record may not expire now, if that is so.
-fn early_expiry(changed: &Changed<'_>, record: Option<&InFlight>) -> Option<String> {
+/// Returns why the lock of a record may not expire now, if that is so.
+fn early_expiry(changed: &Changed<'_>, offset: Offset, record: Option<&InFlight>) -> Option<LockViolation> {
     let InFlight { lock: Some(lock), write, .. } = record? else { return None };
     if write.is_some() {
-        return Some(
-            "while its acknowledgement is being stored, expected it to wait for the result".to_owned(),
-        );
+        return Some(LockViolation::ExpiredWhileStored { offset });
     }
     let held = changed.model.elapsed_on(changed.broker, lock.since);
     if held.saturating_add(CLOCK_ROUNDING) < lock.duration {
-        Some(format!("after {} ms, expected {} ms", held.as_millis(), lock.duration.as_millis()))
+        Some(LockViolation::ExpiredEarly { offset, held, duration: lock.duration })
     } else {
         None
     }
@@ -117,28 +172,37 @@ impl Check for OneHolder {
             let holder = holder(record);
             let problem = match changed.change {
                 ShareChange::Acquired { member, .. } => match holder {
-                    Some(other) => Some(format!("{member} acquires offset {first}, expected it to stay with {other}")),
-                    None => record.filter(|record| record.write.is_some()).map(|_| {
-                        format!("{member} acquires offset {first}, expected it to wait until the last change is stored")
+                    Some(other) => Some(LockViolation::AcquiredWhileLocked {
+                        member: member.to_string(),
+                        first,
+                        other: other.to_owned(),
                     }),
+                    None => record
+                        .filter(|record| record.write.is_some())
+                        .map(|_| LockViolation::AcquiredWhileStored { member: member.to_string(), first }),
                 },
                 ShareChange::Renewed { .. } if record.is_none() => None,
                 ShareChange::Renewed { member, .. } | ShareChange::Changed { member: Some(member), .. } => {
                     if holder == Some(member) {
                         None
                     } else {
-                        let holder = holder.unwrap_or("no member");
-                        Some(format!("{member} acknowledges offset {first}, expected an error, because {holder} holds it"))
+                        Some(LockViolation::AcknowledgedByOther {
+                            member: member.to_string(),
+                            first,
+                            holder: holder.map(str::to_owned),
+                        })
                     }
                 }
-                ShareChange::Changed { records, .. } if records.iter().any(|(trigger, _)| *trigger == Trigger::Expiry) => {
-                    early_expiry(&changed, record).map(|why| format!("the lock of offset {first} expires {why}"))
+                ShareChange::Changed { records, .. }
+                    if records.iter().any(|(trigger, _)| *trigger == Trigger::Expiry) =>
+                {
+                    early_expiry(&changed, first, record)
                 }
                 _ => return,
             };
             findings.count_comparison((offsets.end - first) as u64);
-            if let Some(text) = problem {
-                findings.violation(changed.violation(offsets, &text));
+            if let Some(problem) = problem {
+                findings.violation(changed.violation(offsets, problem));
             }
         }
     }
@@ -178,19 +242,21 @@ impl DeliveryCounts {
                 findings.count_comparison((offsets.end - offsets.start) as u64);
                 let count = range.delivery_count;
                 let next = record.map_or(1, |record| record.delivery_count + 1);
-                let expected = if count != next {
-                    next.to_string()
+                let problem = if count != next {
+                    LockViolation::CountNotIncremented { offset: offsets.start, count, next }
                 // Without the initialization, an earlier and higher limit is unknown.
                 } else if count > changed.partition.max_limit && changed.partition.state_epoch.is_some() {
-                    format!("at most {}", changed.partition.max_limit)
+                    LockViolation::CountAboveLimit {
+                        offset: offsets.start,
+                        count,
+                        max_limit: changed.partition.max_limit,
+                    }
                 } else if count == limit && limit > 2 && total > 1 {
-                    format!("its last delivery to be alone, not one of {total} records")
+                    LockViolation::LastDeliveryNotAlone { offset: offsets.start, count, total }
                 } else {
                     continue;
                 };
-                let text =
-                    format!("offset {} is delivered with count {count}, expected {expected}", offsets.start);
-                findings.violation(changed.violation(offsets, &text));
+                findings.violation(changed.violation(offsets, problem));
             }
         }
     }
@@ -224,10 +290,8 @@ impl DeliveryCounts {
                 && let [(_, Some(batch))] = sizes.parts(offsets.clone())[..]
                 && size > (batch / 2).max(1)
             {
-                let text = format!(
-                    "delivery {count} of {limit} has {size} records of a batch of {batch}, expected at most half"
-                );
-                findings.violation(changed.violation(offsets, &text));
+                let problem = LockViolation::RedeliveryNotThrottled { count, limit, size, batch };
+                findings.violation(changed.violation(offsets, problem));
             }
         }
     }
@@ -235,7 +299,8 @@ impl DeliveryCounts {
     /// Checks the new state of records. Those below the start offset were deleted.
     fn check_changed(
         changed: &Changed<'_>,
-        (trigger, batch): &(Trigger, StateBatch),
+        trigger: Trigger,
+        batch: &StateBatch,
         limit: i16,
         findings: &mut Findings,
     ) {
@@ -261,11 +326,16 @@ impl DeliveryCounts {
                 }
             };
             if (batch.state, batch.delivery_count) != (expected, count) {
-                let text = format!(
-                    "offset {} is {:?} with count {} after {trigger}, expected {expected:?} after {count} of {limit} deliveries",
-                    offsets.start, batch.state, batch.delivery_count
-                );
-                findings.violation(changed.violation(offsets, &text));
+                let problem = LockViolation::WrongState {
+                    offset: offsets.start,
+                    state: batch.state,
+                    delivery_count: batch.delivery_count,
+                    trigger,
+                    expected,
+                    count,
+                    limit,
+                };
+                findings.violation(changed.violation(offsets, problem));
             }
         }
     }
@@ -274,8 +344,8 @@ impl DeliveryCounts {
         let failures = self.failures.get_or_insert_with(&changed.key, RangeMap::default);
         let stored_from =
             if changed.model.do_share_requests_succeed() { Some(changed.event.at) } else { None };
-        for (offsets, known) in failures.parts(batch_offsets(batch)) {
-            if known.is_none_or(|known| known.delivery_count < batch.delivery_count) {
+        for (offsets, failure) in failures.parts(batch_offsets(batch)) {
+            if failure.is_none_or(|failure| failure.delivery_count < batch.delivery_count) {
                 failures.set(
                     offsets,
                     Some(Failure { delivery_count: batch.delivery_count, stored_from, is_stored: false }),
@@ -299,11 +369,9 @@ impl DeliveryCounts {
                 let count = failure.map_or(0, |failure| failure.delivery_count);
                 let is_stored = is_intact && failure.is_some_and(|failure| failure.is_stored);
                 if loaded > count || loaded < count && is_stored {
-                    let text = format!(
-                        "offset {} is stored with delivery count {loaded}, expected {count}",
-                        offsets.start
-                    );
-                    findings.violation(changed.violation(offsets, &text));
+                    let problem =
+                        LockViolation::WrongStoredCount { offset: offsets.start, loaded, expected: count };
+                    findings.violation(changed.violation(offsets, problem));
                 }
             }
         }
@@ -334,8 +402,8 @@ impl Check for DeliveryCounts {
                 self.check_throttled(&changed, records, *delivery_limit, findings);
             }
             ShareChange::Changed { records, delivery_limit, .. } => {
-                for change @ (_, batch) in records {
-                    Self::check_changed(&changed, change, *delivery_limit, findings);
+                for (trigger, batch) in records {
+                    Self::check_changed(&changed, *trigger, batch, *delivery_limit, findings);
                     if batch.state == RecordState::Available && changed.planned().is_some() {
                         self.on_failure(&changed, batch);
                     }

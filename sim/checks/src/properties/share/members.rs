@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{LogId, Offset};
 use broker::share::{ShareChange, Trigger};
 use broker::wire::share::AcquiredRecords;
 use plan::history::{HistoryEvent, ProcessingOutcome, ShareMemberEvent};
@@ -13,9 +13,23 @@ use plan::{HostId, PlannedShareMember};
 use scenarios::model::OnPoison;
 use state::ranges::RangeSet;
 use state::{Model, ModelStep, batch_offsets};
+use thiserror::Error;
 
 use super::Changed;
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum MemberViolation {
+    #[error("expected the record at offset {offset} to be polled")]
+    RecordTakenForGap { offset: Offset },
+    #[error("expected the application to have acknowledged offset {offset} so")]
+    NotAcknowledgedSo { offset: Offset },
+    #[error("one fetch acquires {count} records, expected it to stop at max.poll.records={limit}")]
+    TooManyRecords { count: i64, limit: i64 },
+    #[error("{host} receives offset {from} of {log}, expected only records that it has acquired")]
+    PolledWithoutAcquiring { host: String, from: Offset, log: LogId },
+}
 
 /// A poll returns only records that the member has acquired, and a leader applies the acknowledgement that the application
 /// gave. Source: KIP-932, KIP-1206, KIP-1222.
@@ -44,34 +58,34 @@ struct Member {
 
 impl Member {
     fn on_processed(&mut self, log: usize, offsets: Range<Offset>, outcome: ProcessingOutcome) {
-        let own = self.logs.entry(log).or_default();
+        let deliveries = self.logs.entry(log).or_default();
         let acknowledged = match (outcome, self.planned.work.poison) {
-            (ProcessingOutcome::Accepted, _) => &mut own.accepted,
+            (ProcessingOutcome::Accepted, _) => &mut deliveries.accepted,
             (ProcessingOutcome::Rejected, _) | (ProcessingOutcome::Poison, Some((_, OnPoison::Reject))) => {
-                &mut own.rejected
+                &mut deliveries.rejected
             }
-            (ProcessingOutcome::Released | ProcessingOutcome::Poison, _) => &mut own.released,
+            (ProcessingOutcome::Released | ProcessingOutcome::Poison, _) => &mut deliveries.released,
         };
         acknowledged.insert_range(offsets.start, offsets.end);
     }
 
-    /// Describes why the reason that a leader states for the end of a delivery is not true, if that is so.
+    /// Returns why the reason that a leader states for the end of a delivery is not true, if that is so.
     fn wrong_trigger(
         &self,
         changed: &Changed<'_>,
         trigger: Trigger,
         offsets: Range<Offset>,
-    ) -> Option<String> {
-        let own = self.logs.get(&changed.key.1)?;
+    ) -> Option<MemberViolation> {
+        let deliveries = self.logs.get(&changed.key.1)?;
         let log = changed.log();
         let given = match trigger {
-            Trigger::Accept => &own.accepted,
-            Trigger::Release => &own.released,
-            Trigger::Reject => &own.rejected,
+            Trigger::Accept => &deliveries.accepted,
+            Trigger::Release => &deliveries.released,
+            Trigger::Reject => &deliveries.rejected,
             Trigger::Gap => {
                 let record = log.first_readable(offsets.start, offsets.end, false)?;
                 return if !log.is_forked_at(record) {
-                    Some(format!("expected the record at offset {record} to be polled"))
+                    Some(MemberViolation::RecordTakenForGap { offset: record })
                 } else {
                     None
                 };
@@ -79,7 +93,7 @@ impl Member {
             Trigger::Expiry | Trigger::SessionClosed | Trigger::FailedWrite => return None,
         };
         let (other, _) = *given.gaps(offsets.start, offsets.end).first()?;
-        Some(format!("expected the application to have acknowledged offset {other} so"))
+        Some(MemberViolation::NotAcknowledgedSo { offset: other })
     }
 
     fn on_acquired(&mut self, changed: &Changed<'_>, records: &[AcquiredRecords], findings: &mut Findings) {
@@ -102,10 +116,8 @@ impl Member {
             let is_exceeded = counted > 0 && count + counted > limit;
             count += offsets.end - offsets.start;
             if is_exceeded {
-                let text = format!(
-                    "one fetch acquires {count} records, expected it to stop at max.poll.records={limit}"
-                );
-                findings.violation(changed.violation(offsets, &text));
+                let problem = MemberViolation::TooManyRecords { count, limit };
+                findings.violation(changed.violation(offsets, problem));
             }
         }
     }
@@ -128,12 +140,15 @@ impl MembersAgree {
                 let Some(lock) = record.and_then(|record| record.lock.as_ref()) else { continue };
                 let Some(member) = self.members.get_mut(&lock.member) else { continue };
                 findings.count_comparison(1);
-                if let Some(expected) = member.wrong_trigger(changed, *trigger, offsets.clone()) {
-                    let text = format!(
-                        "the delivery of offset {} to {} ends with {trigger}, {expected}",
-                        offsets.start, lock.member
+                if let Some(problem) = member.wrong_trigger(changed, *trigger, offsets.clone()) {
+                    let problem = Problem::by(
+                        format!(
+                            "the delivery of offset {} to {} ends with {trigger},",
+                            offsets.start, lock.member
+                        ),
+                        problem,
                     );
-                    findings.violation(changed.violation(offsets, &text));
+                    findings.violation(changed.violation(offsets, problem));
                 }
             }
         }
@@ -162,15 +177,17 @@ impl MembersAgree {
             ShareMemberEvent::Polled { log, records } => {
                 let member = self.on(host)?;
                 let index = model.index_of(log)?;
-                let own = member.logs.entry(index).or_default();
-                let (from, to) =
-                    offset_runs(records).flat_map(|run| own.acquired.gaps(run.start, run.end)).next()?;
+                let deliveries = member.logs.entry(index).or_default();
+                let (from, to) = offset_runs(records)
+                    .flat_map(|run| deliveries.acquired.gaps(run.start, run.end))
+                    .next()?;
                 if !model.log(index).is_deleted {
-                    let summary = format!(
-                        "{} receives offset {from} of {log}, expected only records that it has acquired",
-                        model.name(host)
-                    );
-                    findings.report_offsets(event, model, Some(index), summary, from..to);
+                    let problem = MemberViolation::PolledWithoutAcquiring {
+                        host: model.name(host),
+                        from,
+                        log: log.clone(),
+                    };
+                    findings.report_offsets(event, model, Some(index), problem, from..to);
                 }
             }
             _ => {}

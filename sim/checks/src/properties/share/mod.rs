@@ -38,8 +38,8 @@ pub use settings::SettingsApplied;
 
 use state::{InFlight, LogModel, Model, ShareKey, SharePartition};
 
-use crate::Violation;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope};
+use crate::{Problem, Violation};
 
 /// An event of a share-partition, with the model after it.
 struct Changed<'a> {
@@ -67,8 +67,8 @@ impl<'a> Changed<'a> {
     ) -> impl Iterator<Item = (Range<Offset>, Option<&'a InFlight>)> + use<'a> {
         let all = &self.model.shares().step.before;
         let first = all.partition_point(|(offsets, _)| offsets.end <= within.start);
-        let own = all[first..].iter().take_while(move |(offsets, _)| offsets.start < within.end);
-        own.map(|(offsets, record)| (offsets.clone(), record.as_ref()))
+        let overlapping = all[first..].iter().take_while(move |(offsets, _)| offsets.start < within.end);
+        overlapping.map(|(offsets, record)| (offsets.clone(), record.as_ref()))
     }
 
     /// Returns the group in the plan, unless external clients may change its settings or join it.
@@ -81,17 +81,25 @@ impl<'a> Changed<'a> {
         self.model.log(self.key.1)
     }
 
-    fn summary(&self, text: &str) -> String {
-        format!("share group {}, {}: {text}", self.key.0, self.model.log(self.key.1).id.partition)
+    /// Returns a problem whose message begins with this share-partition.
+    fn locate(&self, problem: impl Into<Problem>) -> Problem {
+        Problem::about(format!("share group {}, {}", self.key.0, self.log().id.partition), problem)
     }
 
-    fn violation(&self, offsets: Range<Offset>, text: &str) -> Violation {
-        let violation = Violation::detected_at(self.event, self.model, Some(self.key.1), self.summary(text));
+    fn violation(&self, offsets: Range<Offset>, problem: impl Into<Problem>) -> Violation {
+        let violation =
+            Violation::detected_at(self.event, self.model, Some(self.key.1), self.locate(problem));
         violation.with_offsets(offsets.start, offsets.end).in_group(&self.key.0)
     }
 
-    fn anomaly(&self, kind: AnomalyKind, scopes: Vec<Scope>, offsets: Range<Offset>, text: &str) -> Anomaly {
-        Anomaly::new(kind, scopes, self.summary(text)).at(self.key.1, offsets).in_group(&self.key.0)
+    fn anomaly(
+        &self,
+        kind: AnomalyKind,
+        scopes: Vec<Scope>,
+        offsets: Range<Offset>,
+        problem: impl Into<Problem>,
+    ) -> Anomaly {
+        Anomaly::new(kind, scopes, self.locate(problem)).at(self.key.1, offsets).in_group(&self.key.0)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{LeaderEpoch, LogId, Offset};
 use broker::share::ShareChange;
 use broker::wire::share::RecordState;
 use plan::HostId;
@@ -11,10 +11,53 @@ use plan::history::{HistoryEvent, ShareMemberEvent};
 use plan::trace::{EventData, TraceEvent};
 use reports::time::seconds;
 use state::{Acknowledgement, Model, ModelStep, ShareKey, batch_offsets};
+use thiserror::Error;
 
 use super::{ALL, Changed};
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ProgressViolation {
+    #[error(
+        "share group {group}, {log}: the acknowledgement of offset {offset} succeeds, expected an error, \
+         because it was not stored"
+    )]
+    AcknowledgedWithoutStoring { group: String, log: LogId, offset: Offset },
+    #[error(
+        "the acknowledgement of offset {from} succeeds in leader epoch {leader_epoch}, expected it to be \
+         fenced, because {successor} has delivered the record again in epoch {successor_epoch}"
+    )]
+    NotFenced { from: Offset, leader_epoch: LeaderEpoch, successor: String, successor_epoch: LeaderEpoch },
+    #[error(
+        "{member} acquires offset {offset}, expected no delivery after its successful acknowledgement at {}",
+        seconds(*acknowledged_us)
+    )]
+    DeliveredAfterAcknowledgement { member: String, offset: Offset, acknowledged_us: u64 },
+    #[error(
+        "the stored start offset is {start_offset}, expected at least {stored}, that of a successful write"
+    )]
+    StoredStartTooLow { start_offset: Offset, stored: Offset },
+    #[error(
+        "the start offset advances to {to}, expected it to stop at offset {first}, whose acknowledgement is \
+         not stored yet"
+    )]
+    PassedUnstored { to: Offset, first: Offset },
+    #[error(
+        "the start offset advances to {to}, expected it to stop at offset {first}, which is still in flight"
+    )]
+    PassedInFlight { to: Offset, first: Offset },
+    #[error(
+        "the start offset advances to {to}, expected it to stop at offset {first}, which was never \
+         delivered"
+    )]
+    PassedUndelivered { to: Offset, first: Offset },
+    #[error("the stored start offset is {start_offset}, expected at most {highest}, that of a leader")]
+    StoredStartTooHigh { start_offset: Offset, highest: Offset },
+    #[error("offset {from} is stored as complete, expected a leader to have completed it")]
+    StoredAsComplete { from: Offset },
+}
 
 /// The holder's ACCEPT or REJECT succeeds only once it is stored, and the record is then not delivered again. None succeeds at
 /// a leader whose successor has delivered the record. Source: KIP-932, KAFKA-17796, KAFKA-19476.
@@ -27,13 +70,13 @@ impl AcknowledgedOnce {
         changed: &Changed<'_>,
         stored: u64,
         offsets: Range<Offset>,
-        text: &str,
+        problem: ProgressViolation,
         findings: &mut Findings,
     ) {
         let scope = Subject::ShareState(changed.key.1, changed.key.0.clone()).at(stored as i64);
         let count = (offsets.end - offsets.start) as u64;
         findings.anomaly(
-            changed.anomaly(AnomalyKind::Duplicate, vec![scope], offsets, text).with_record_count(count),
+            changed.anomaly(AnomalyKind::Duplicate, vec![scope], offsets, problem).with_record_count(count),
         );
     }
 
@@ -49,11 +92,12 @@ impl AcknowledgedOnce {
         let offset = offsets
             .iter()
             .find(|offset| **offset >= partition.max_start && !partition.acknowledged.contains(**offset))?;
-        let summary = format!(
-            "share group {}, {log}: the acknowledgement of offset {offset} succeeds, expected an error, because it was not stored",
-            key.0
-        );
-        findings.report_in_group(event, model, Some(key.1), summary, &key.0);
+        let problem = ProgressViolation::AcknowledgedWithoutStoring {
+            group: key.0.to_string(),
+            log: log.clone(),
+            offset: *offset,
+        };
+        findings.report_in_group(event, model, Some(key.1), problem, &key.0);
         Some(())
     }
 
@@ -64,14 +108,13 @@ impl AcknowledgedOnce {
             for (from, to) in
                 stored.offsets.iter().flat_map(|range| load.acquired.overlaps(range.start, range.end))
             {
-                let text = format!(
-                    "the acknowledgement of offset {from} succeeds in leader epoch {}, expected it to be fenced, because {} has \
-                     delivered the record again in epoch {}",
-                    stored.leader_epoch,
-                    changed.model.name(*successor),
-                    load.leader_epoch
-                );
-                Self::report(changed, load.event, from..to, &text, findings);
+                let problem = ProgressViolation::NotFenced {
+                    from,
+                    leader_epoch: stored.leader_epoch,
+                    successor: changed.model.name(*successor),
+                    successor_epoch: load.leader_epoch,
+                };
+                Self::report(changed, load.event, from..to, problem, findings);
             }
         }
     }
@@ -94,12 +137,12 @@ impl Check for AcknowledgedOnce {
             for (earlier, offsets) in
                 changed.partition.acknowledgements_of(range.first_offset..range.last_offset + 1)
             {
-                let text = format!(
-                    "{member} acquires offset {}, expected no delivery after its successful acknowledgement at {}",
-                    offsets.start,
-                    seconds(earlier.at.0)
-                );
-                Self::report(&changed, earlier.event, offsets, &text, findings);
+                let problem = ProgressViolation::DeliveredAfterAcknowledgement {
+                    member: member.to_string(),
+                    offset: offsets.start,
+                    acknowledged_us: earlier.at.0,
+                };
+                Self::report(&changed, earlier.event, offsets, problem, findings);
             }
         }
     }
@@ -141,10 +184,8 @@ impl StartOffset {
                     && changed.planned().is_some()
                     && model.logs().all(|(_, log)| log.forks.is_empty())
                 {
-                    let text = format!(
-                        "the stored start offset is {start_offset}, expected at least {stored}, that of a successful write"
-                    );
-                    findings.violation(changed.violation(start_offset..stored, &text));
+                    let problem = ProgressViolation::StoredStartTooLow { start_offset, stored };
+                    findings.violation(changed.violation(start_offset..stored, problem));
                 }
             }
             _ => {}
@@ -159,22 +200,22 @@ impl StartOffset {
         let is_read_committed = spec.is_none_or(|spec| spec.is_read_committed());
         for (offsets, record) in changed.before(ALL) {
             findings.count_comparison((offsets.end - offsets.start) as u64);
-            let state = match record {
-                Some(record) if record.write.is_some() => "whose acknowledgement is not stored yet",
-                Some(record) if record.state.is_terminal() => continue,
-                Some(_) => "which is still in flight",
-                None => "which was never delivered",
-            };
+            if record.is_some_and(|record| record.write.is_none() && record.state.is_terminal()) {
+                continue;
+            }
             let Some(first) =
                 log.first_readable(offsets.start.max(log.start), offsets.end, is_read_committed)
             else {
                 continue;
             };
-            let text =
-                format!("the start offset advances to {to}, expected it to stop at offset {first}, {state}");
+            let problem = match record {
+                Some(record) if record.write.is_some() => ProgressViolation::PassedUnstored { to, first },
+                Some(_) => ProgressViolation::PassedInFlight { to, first },
+                None => ProgressViolation::PassedUndelivered { to, first },
+            };
             let scopes = [Subject::Branch(*index), Subject::Transactions(*index)]
                 .map(|subject| subject.over(first..offsets.end));
-            let anomaly = changed.anomaly(AnomalyKind::Skipped, scopes.into(), first..offsets.end, &text);
+            let anomaly = changed.anomaly(AnomalyKind::Skipped, scopes.into(), first..offsets.end, problem);
             findings.anomaly(anomaly.counting_readable(is_read_committed).since(0));
         }
     }
@@ -197,20 +238,17 @@ impl Check for StartOffset {
                 findings.count_comparison(1);
                 let highest = model.shares().step.max_start;
                 if *start_offset > highest {
-                    let text = format!(
-                        "the stored start offset is {start_offset}, expected at most {highest}, that of a leader"
-                    );
-                    findings.violation(changed.violation(highest..*start_offset, &text));
+                    let problem =
+                        ProgressViolation::StoredStartTooHigh { start_offset: *start_offset, highest };
+                    findings.violation(changed.violation(highest..*start_offset, problem));
                 }
                 let complete =
                     batches.iter().filter(|batch| batch.state > RecordState::Acquired).map(batch_offsets);
                 for (from, to) in
                     complete.flat_map(|offsets| partition.completed.gaps(offsets.start, offsets.end))
                 {
-                    let text = format!(
-                        "offset {from} is stored as complete, expected a leader to have completed it"
-                    );
-                    findings.violation(changed.violation(from..to, &text));
+                    let problem = ProgressViolation::StoredAsComplete { from };
+                    findings.violation(changed.violation(from..to, problem));
                 }
             }
             _ => {}

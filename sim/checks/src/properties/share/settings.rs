@@ -9,23 +9,46 @@ use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
 use scenarios::catalogue::by_duration;
 use state::{Model, ModelStep, Replica};
+use thiserror::Error;
 
 use super::Changed;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum SettingViolation {
+    #[error("the leader uses {name}={used}, expected {planned}")]
+    WrongSetting { name: &'static str, used: String, planned: String },
+    #[error(
+        "offset {last} is acquired with the start offset at {start}, expected at most \
+         share.partition.max.record.locks={limit} records in flight"
+    )]
+    TooManyLocks { last: Offset, start: Offset, limit: i64 },
+    #[error("share.auto.offset.reset={policy} starts at offset {start}, expected {expected}")]
+    WrongStart { policy: String, start: Offset, expected: Offset },
+}
 
 /// Every setting that a leader reports, and that other checks therefore rely on, is that of the plan. It starts where
 /// `share.auto.offset.reset` says, and acquires nothing beyond `share.partition.max.record.locks`. Source: KIP-932, KIP-1106.
 #[derive(Debug, Default)]
 pub struct SettingsApplied;
 
-fn difference<T: PartialEq + std::fmt::Display>(name: &str, used: T, planned: T) -> Option<String> {
+fn difference<T: PartialEq + std::fmt::Display>(
+    name: &'static str,
+    used: T,
+    planned: T,
+) -> Option<SettingViolation> {
     if used == planned {
         return None;
     }
-    Some(format!("the leader uses {name}={used}, expected {planned}"))
+    Some(SettingViolation::WrongSetting { name, used: used.to_string(), planned: planned.to_string() })
 }
 
-fn wrong_setting(change: &ShareChange, group: &PlannedShareGroup, broker: &BrokerConfig) -> Option<String> {
+fn wrong_setting(
+    change: &ShareChange,
+    group: &PlannedShareGroup,
+    broker: &BrokerConfig,
+) -> Option<SettingViolation> {
     let number = |name, used: i64, default: i64| difference(name, used, group.value(name, default));
     let ms = |duration: Duration| duration.as_millis() as i64;
     let lock = |used| number("share.record.lock.duration.ms", ms(used), ms(broker.group_share_lock_duration));
@@ -58,7 +81,11 @@ fn wrong_setting(change: &ShareChange, group: &PlannedShareGroup, broker: &Broke
 }
 
 /// The limit may be overshot to the end of a producer batch, and does not apply to what an earlier leader had in flight.
-fn exceeded_window(changed: &Changed<'_>, records: &[AcquiredRecords], limit: i64) -> Option<String> {
+fn exceeded_window(
+    changed: &Changed<'_>,
+    records: &[AcquiredRecords],
+    limit: i64,
+) -> Option<SettingViolation> {
     let log = changed.log();
     let load = changed.partition.loads.get(&changed.broker)?;
     let last = records.last()?.last_offset;
@@ -70,10 +97,7 @@ fn exceeded_window(changed: &Changed<'_>, records: &[AcquiredRecords], limit: i6
         return None;
     }
 
-    Some(format!(
-        "offset {last} is acquired with the start offset at {}, expected at most share.partition.max.record.locks={limit} records in flight",
-        load.start
-    ))
+    Some(SettingViolation::TooManyLocks { last, start: load.start, limit })
 }
 
 /// Returns the lowest and the highest offset at which the first record that is at most this old can be.
@@ -94,7 +118,7 @@ fn offsets_of_age(changed: &Changed<'_>, leader: &Replica, age: Duration) -> (Of
     (lowest.map_or(end, |batch| batch.base), highest.map_or(end, |batch| batch.end() - 1))
 }
 
-fn wrong_start(changed: &Changed<'_>, policy: &str, start: Offset) -> Option<String> {
+fn wrong_start(changed: &Changed<'_>, policy: &str, start: Offset) -> Option<SettingViolation> {
     let leader = changed.log().replica(changed.broker)?;
     let end = leader.high_watermark.max(leader.start);
     let (lowest, highest) = match by_duration(policy) {
@@ -106,7 +130,7 @@ fn wrong_start(changed: &Changed<'_>, policy: &str, start: Offset) -> Option<Str
     if start == expected {
         return None;
     }
-    Some(format!("share.auto.offset.reset={policy} starts at offset {start}, expected {expected}"))
+    Some(SettingViolation::WrongStart { policy: policy.to_owned(), start, expected })
 }
 
 impl Check for SettingsApplied {
@@ -130,12 +154,12 @@ impl Check for SettingsApplied {
             _ => return,
         };
         findings.count_comparison(1);
-        if let Some(text) = wrong_setting(changed.change, group, broker).or(problem) {
+        if let Some(problem) = wrong_setting(changed.change, group, broker).or(problem) {
             findings.report_in_group(
                 event,
                 model,
                 Some(changed.key.1),
-                changed.summary(&text),
+                changed.locate(problem),
                 &changed.key.0,
             );
         }

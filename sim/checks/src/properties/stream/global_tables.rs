@@ -1,14 +1,27 @@
 //! `global-tables-restored`: an instance runs no task before it has restored its global tables.
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{CheckerConfig, EndOfRun, LogModel, Model, ModelStep};
+use streams::assignor::TaskId;
+use thiserror::Error;
 
 use super::StaleStore;
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum GlobalTableViolation {
+    #[error(
+        "{thread} runs task {} while its global store lacks offset {missing} of {partition}, expected it to \
+         be restored up to offset {end} first",
+        task_name(*task)
+    )]
+    NotRestored { thread: String, task: TaskId, missing: Offset, partition: TopicPartition, end: Offset },
+}
 
 /// When an instance runs its first task, its global stores have every record that was committed when it started.
 /// Otherwise a join would miss rows that had long existed. `store-restored` checks their contents. Source: KIP-99.
@@ -84,22 +97,23 @@ impl Check for GlobalTablesRestored {
                     if log.is_deleted {
                         continue;
                     }
-                    let summary = format!(
-                        "{} runs task {} while its global store lacks offset {missing} of {}, expected it to be restored \
-                         up to offset {end} first",
-                        model.name(thread),
-                        task_name(*task),
-                        log.id.partition
-                    );
+                    let problem = GlobalTableViolation::NotRestored {
+                        thread: model.name(thread),
+                        task: *task,
+                        missing,
+                        partition: log.id.partition.clone(),
+                        end,
+                    }
+                    .into();
                     // Records that the log lost before the instance started cannot explain this.
                     if forks > 0 && log.forks.len() == forks {
-                        findings.report(event, model, Some(index), summary);
+                        findings.report(event, model, Some(index), problem);
                     } else {
                         self.stale.push(StaleStore {
                             log: index,
                             offset: missing,
                             seen: event.clone(),
-                            summary,
+                            problem,
                         });
                     }
                 }

@@ -37,8 +37,8 @@ pub use threads::{PollsInTime, TaskLockedOnce};
 
 use state::{ContributingEvent, EndOfRun, LogModel, Model};
 
-use crate::Findings;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Findings, Problem};
 
 /// The partitions of one topic of an application.
 pub fn partitions<'a>(
@@ -109,7 +109,7 @@ struct StaleStore {
     /// The offset of the record.
     offset: Offset,
     seen: TraceEvent,
-    summary: String,
+    problem: Problem,
 }
 
 impl StaleStore {
@@ -120,7 +120,7 @@ impl StaleStore {
             self.offset,
             &self.seen,
             what,
-            self.summary.clone(),
+            self.problem.clone(),
             model,
         ));
     }
@@ -132,10 +132,10 @@ fn store_conflict(
     offset: Offset,
     seen: &TraceEvent,
     what: String,
-    summary: String,
+    problem: impl Into<Problem>,
     model: &Model,
 ) -> Anomaly {
-    let anomaly = Anomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], summary)
+    let anomaly = Anomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], problem)
         .with_evidence([ContributingEvent::event(seen, what)]);
     // A later loss in the changelog changes what the store is compared with.
     let is_rewritten = !model.log(log).forks.is_empty() || model.log(log).misses_markers();

@@ -12,9 +12,56 @@ use state::{CheckerConfig, EndOfRun, Model, ModelStep, PullTracker};
 use streams::Value;
 use streams::assignor::TaskId;
 use streams::reference::StoreHistory;
+use thiserror::Error;
 
 use super::{StaleStore, committed_records};
+use crate::problem::display_or;
 use crate::{Check, Findings, Interest, Violation};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum PullQueryViolation {
+    #[error(
+        "{thread} responds to a pull query as the active task with {changelog} below offset {offset}, \
+         expected all that was committed before it got the task: up to offset {due}"
+    )]
+    ActiveStoreBehind { thread: String, changelog: TopicPartition, offset: Offset, due: Offset },
+    #[error(
+        "{instance} responds to `{query}` with {}, expected {} from the committed content of {changelog} \
+         below offset {offset}",
+        display_or(seen, "no further row"),
+        display_or(expected, "no further row")
+    )]
+    WrongRow {
+        instance: String,
+        query: String,
+        seen: Option<Value>,
+        expected: Option<Value>,
+        changelog: TopicPartition,
+        offset: Offset,
+    },
+    #[error(
+        "pull queries of {application}: `{query}` failed for {} from {} on, because {reason}; expected at \
+         most max_unavailable = {}",
+        seconds(*duration_us),
+        seconds(*since_us),
+        seconds(*limit_us)
+    )]
+    Unavailable {
+        application: String,
+        query: String,
+        duration_us: u64,
+        since_us: u64,
+        reason: String,
+        limit_us: u64,
+    },
+    #[error(
+        "pull queries of {application}: a result was stale by {}; expected at most max_staleness = {}",
+        seconds(*staleness_us),
+        seconds(*limit_us)
+    )]
+    Stale { application: String, staleness_us: u64, limit_us: u64 },
+}
 
 /// The events that [`PullTracker::observe`] needs.
 const TRACKED_EVENTS: Interest = Interest::STREAM
@@ -58,8 +105,8 @@ impl PullQueryResults {
 
     /// Removes the tasks of a thread that are selected by `is_closed`.
     fn on_closed(&mut self, name: &str, thread: HostId, is_clean: bool, is_closed: impl Fn(TaskId) -> bool) {
-        self.active.retain(|(own, task), _| {
-            let is_gone = *own == thread && is_closed(*task);
+        self.active.retain(|(owner, task), _| {
+            let is_gone = *owner == thread && is_closed(*task);
             if is_gone && !is_clean {
                 self.diverged.insert((name.to_owned(), *task));
             }
@@ -83,12 +130,14 @@ impl PullQueryResults {
         {
             findings.count_comparison(1);
             if offset < due {
-                let summary = format!(
-                    "{} responds to a pull query as the active task with {changelog} below offset {offset}, expected all \
-                     that was committed before it got the task: up to offset {due}",
-                    model.name(thread)
-                );
-                self.stale.push(StaleStore { log, offset: due - 1, seen: event.clone(), summary });
+                let problem = PullQueryViolation::ActiveStoreBehind {
+                    thread: model.name(thread),
+                    changelog: changelog.clone(),
+                    offset: *offset,
+                    due: *due,
+                }
+                .into();
+                self.stale.push(StaleStore { log, offset: due - 1, seen: event.clone(), problem });
             }
         }
         if served.is_uncommitted {
@@ -124,14 +173,14 @@ fn compare(
     };
     let log = model.log(index);
     let script = &spec.topology.script;
-    let known = super::known_offsets(changelog, log, end, model);
+    let comparable = super::known_offsets(changelog, log, end, model);
     let records = committed_records(name, changelog, end, model);
     let history = StoreHistory::new(records.map(|(offset, _, record)| (offset, record)));
     let mut results = BTreeMap::new();
     for (event, ServedQuery { query, offset, rows, .. }) in
         events.iter().filter_map(|event| Some((event, served_by(event)?)))
     {
-        if !known.contains(offset) {
+        if !comparable.contains(offset) {
             findings.skip(1, super::UNKNOWN_CHANGELOG);
             continue;
         }
@@ -141,16 +190,18 @@ fn compare(
         let Some(n) = (0..rows.len().max(expected.len())).find(|n| rows.get(*n) != expected.get(*n)) else {
             continue;
         };
-        let [seen, due] =
-            [rows, &*expected].map(|all| all.get(n).map_or("no further row".to_owned(), Value::to_string));
+        let [seen, due] = [rows, &*expected].map(|all| all.get(n).cloned());
         let instance = event.host.map(|host| model.name(host)).unwrap_or_default();
-        let summary = format!(
-            "{instance} responds to `{}` with {seen}, expected {due} from the committed content of {changelog} below \
-             offset {offset}",
-            pull.text
-        );
+        let problem = PullQueryViolation::WrongRow {
+            instance: instance.clone(),
+            query: pull.text.clone(),
+            seen,
+            expected: due,
+            changelog: changelog.clone(),
+            offset: *offset,
+        };
         let what = format!("{instance} responds to the pull query");
-        findings.anomaly(super::store_conflict(index, *offset, event, what, summary, model));
+        findings.anomaly(super::store_conflict(index, *offset, event, what, problem, model));
     }
 }
 
@@ -215,30 +266,31 @@ impl Check for PullQueryAvailability {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (name, measured) in self.0.finish(model) {
             findings.count_comparison(measured.sent);
-            let outage = measured.longest_outage().map(|outage| {
-                let length = seconds(outage.duration_us);
-                let since = seconds(outage.t_us);
-                (
-                    outage.duration_us,
-                    format!(
-                        "`{}` failed for {length} from {since} on, because {}",
-                        outage.query, outage.reason
-                    ),
-                )
-            });
-            let staleness = (
-                measured.max_staleness_us,
-                format!("a result was stale by {}", seconds(measured.max_staleness_us)),
-            );
-            for (bound, seen) in [("max_unavailable", outage), ("max_staleness", Some(staleness))] {
-                let limit = model.config().bound(Self::NAME, bound);
-                if let Some((limit, (_, what))) = limit.zip(seen).filter(|(limit, (time, _))| time > limit) {
-                    let summary = format!(
-                        "pull queries of {name}: {what}; expected at most {bound} = {}",
-                        seconds(limit)
-                    );
-                    findings.violation(Violation::detected_at_end(end, model, None, summary).in_group(&name));
-                }
+            let limit = |bound| model.config().bound(Self::NAME, bound);
+            let mut report = |problem: PullQueryViolation| {
+                findings.violation(Violation::detected_at_end(end, model, None, problem).in_group(&name))
+            };
+            if let Some(outage) = measured.longest_outage()
+                && let Some(limit_us) = limit("max_unavailable")
+                && outage.duration_us > limit_us
+            {
+                report(PullQueryViolation::Unavailable {
+                    application: name.clone(),
+                    query: outage.query.clone(),
+                    duration_us: outage.duration_us,
+                    since_us: outage.t_us,
+                    reason: outage.reason.to_string(),
+                    limit_us,
+                });
+            }
+            if let Some(limit_us) = limit("max_staleness")
+                && measured.max_staleness_us > limit_us
+            {
+                report(PullQueryViolation::Stale {
+                    application: name.clone(),
+                    staleness_us: measured.max_staleness_us,
+                    limit_us,
+                });
             }
         }
     }

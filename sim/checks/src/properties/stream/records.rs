@@ -30,12 +30,7 @@ impl Application<'_> {
 
     /// Returns whether a record that was written at this position is committed output; `None` if that is not known.
     /// Retention, compaction and deletion do not change that.
-    pub fn is_output(
-        &self,
-        id: Value,
-        record: &WrittenRecord,
-        (log, offset): (usize, Offset),
-    ) -> Option<bool> {
+    pub fn is_output(&self, id: Value, record: &WrittenRecord, log: usize, offset: Offset) -> Option<bool> {
         let log = self.model.log(log);
         let held = self.end.contents.get(&log.id.partition).map_or(&[][..], Vec::as_slice);
         if log.aborted_between(offset, offset + 1) > 0 {
@@ -91,9 +86,9 @@ impl Application<'_> {
     pub fn output(&self) -> Vec<Vec<Vec<Entry>>> {
         let mut committed = BTreeMap::new();
         for (id, record) in &self.records.written {
-            for position in &record.positions {
-                if self.is_output(*id, record, *position) == Some(true) {
-                    committed.insert((*position, *id), &record.output);
+            for &(log, offset) in &record.positions {
+                if self.is_output(*id, record, log, offset) == Some(true) {
+                    committed.insert(((log, offset), *id), &record.output);
                 }
             }
         }

@@ -2,14 +2,35 @@
 //! received and committed.
 
 use broker::collections::VecSet;
+use broker::ids::{Offset, TopicPartition};
 use plan::history::Value;
 use plan::trace::TraceEvent;
 use state::{CheckerConfig, EndOfRun, InputStage, Model, ModelStep, ReceivedRecord, WrittenRecord};
 use streams::reference::{Difference, DifferenceCause, compare};
+use thiserror::Error;
 
 use super::records::{Application, RecordIndex};
 use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ResultViolation {
+    #[error("{topic}: {difference}")]
+    DiffersFromReference { topic: String, difference: String },
+    #[error(
+        "{application} received offsets {first} to {last} of {partition}, and no thread that had them \
+         committed them"
+    )]
+    InputUncommitted { application: String, first: Offset, last: Offset, partition: TopicPartition },
+    #[error(
+        "{application}: {partition} cannot be read from offset {first} on, although its high watermark is \
+         {high_watermark}"
+    )]
+    OutputUnreadable { application: String, partition: TopicPartition, first: Offset, high_watermark: Offset },
+    #[error("{count} records of {partition} do not fit the columns of {relation}")]
+    MalformedInput { count: u64, partition: TopicPartition, relation: String },
+}
 
 /// Checks that each output stream or table equals the reference evaluation ([`streams::reference`]) of its query, and
 /// that the application commits every record that it receives. `group-reads-all` checks that it receives them all.
@@ -118,7 +139,10 @@ impl<'a> WrongResult<'a> {
         let waiting = written.iter().filter(|(id, record)| {
             lineage.read.contains(&record.output.topic)
                 && !index.committed.contains(id)
-                && record.positions.iter().any(|at| application.is_output(*id, record, *at) != Some(false))
+                && record
+                    .positions
+                    .iter()
+                    .any(|&(log, offset)| application.is_output(*id, record, log, offset) != Some(false))
         });
         let pending = (uncertain.count() + waiting.count()) as i64;
         WrongResult { application, difference, received, written, pending }
@@ -145,7 +169,8 @@ impl<'a> WrongResult<'a> {
             return Some("the application did not finish a change of their tables or windows");
         }
         for (id, record) in &self.written {
-            let is_open = |at: &(usize, _)| application.is_output(*id, record, *at).is_none();
+            let is_open =
+                |&(log, offset): &(usize, _)| application.is_output(*id, record, log, offset).is_none();
             let is_unplaced =
                 record.is_acked && record.positions.is_empty() && record.is_committed != Some(false);
             if self.difference.surplus <= 0 && (is_unplaced || record.positions.iter().any(is_open)) {
@@ -217,20 +242,30 @@ impl<'a> WrongResult<'a> {
     fn anomaly(&self, rewritten_at: u64) -> Anomaly {
         let difference = self.difference;
         let topic = &self.application.spec.topology.topics[difference.topic].name;
-        let kind = match difference.surplus {
-            1.. => AnomalyKind::Duplicate,
-            _ if !difference.only_grows => AnomalyKind::ChangedResult,
-            0 => AnomalyKind::StaleResult,
-            _ => AnomalyKind::MissingResult,
+        let kind = if difference.surplus > 0 {
+            AnomalyKind::Duplicate
+        } else if !difference.only_grows {
+            AnomalyKind::ChangedResult
+        } else if difference.surplus == 0 {
+            AnomalyKind::StaleResult
+        } else {
+            AnomalyKind::MissingResult
         };
         let received = self.received.iter().map(|record| &record.events);
         let events = received.chain(self.written.iter().map(|(_, record)| &record.events));
         let last_change = events.clone().map(|events| *events.end()).fold(rewritten_at, u64::max);
-        Anomaly::new(kind, self.scopes(), format!("{topic}: {}", difference.what))
-            .in_topic(topic)
-            .with_record_count(difference.surplus.unsigned_abs().max(1))
-            .since(events.map(|events| *events.start()).min().unwrap_or(0))
-            .occurred_at(self.duplicated_at().unwrap_or(last_change))
+        Anomaly::new(
+            kind,
+            self.scopes(),
+            ResultViolation::DiffersFromReference {
+                topic: topic.to_string(),
+                difference: difference.what.clone(),
+            },
+        )
+        .in_topic(topic)
+        .with_record_count(difference.surplus.unsigned_abs().max(1))
+        .since(events.map(|events| *events.start()).min().unwrap_or(0))
+        .occurred_at(self.duplicated_at().unwrap_or(last_change))
     }
 }
 
@@ -256,12 +291,14 @@ fn report_uncommitted_input(application: Application<'_>, findings: &mut Finding
                 continue;
             }
             let offsets = first.offset..last.offset + 1;
-            let summary = format!(
-                "{name} received offsets {} to {} of {partition}, and no thread that had them committed them",
-                first.offset, last.offset
-            );
+            let problem = ResultViolation::InputUncommitted {
+                application: name.to_owned(),
+                first: first.offset,
+                last: last.offset,
+                partition: partition.clone(),
+            };
             let scopes = Scope::of_unread_by(name, first.log, offsets.clone(), true);
-            let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, summary)
+            let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, problem)
                 .at(first.log, offsets)
                 .counting_readable(model.config().groups[name].is_read_committed)
                 .since(*first.events.start())
@@ -283,13 +320,16 @@ fn report_unreadable_output(Application { name, spec, model, .. }: Application<'
             && let Some(from) = from.filter(|from| *from < end)
             && let Some(first) = log.first_readable(from, end, group.is_read_committed)
         {
-            let summary = format!(
-                "{name}: {partition} cannot be read from offset {first} on, although its high watermark is {end}"
-            );
+            let problem = ResultViolation::OutputUnreadable {
+                application: name.to_owned(),
+                partition: partition.clone(),
+                first,
+                high_watermark: end,
+            };
             let anomaly = Anomaly::new(
                 AnomalyKind::Stalled,
                 Scope::of_unread_by(name, index, first..end, true),
-                summary,
+                problem,
             );
             findings
                 .anomaly(anomaly.at(index, first..end).counting_readable(group.is_read_committed).since(0));
@@ -311,9 +351,13 @@ fn report_malformed_input(Application { spec, records, .. }: Application<'_>, fi
             continue;
         };
         let count = malformed.len() as u64;
-        let summary = format!("{count} records of {partition} do not fit the columns of {}", relation.name);
+        let problem = ResultViolation::MalformedInput {
+            count,
+            partition: partition.clone(),
+            relation: relation.name.clone(),
+        };
         let scope = Subject::Rows(QueryRule::Malformed(relation.name.as_str().into())).whole();
-        let anomaly = Anomaly::new(AnomalyKind::Unread, [scope], summary).at(None, *first..last + 1);
+        let anomaly = Anomaly::new(AnomalyKind::Unread, [scope], problem).at(None, *first..last + 1);
         findings.anomaly(anomaly.reported_under(partition.clone()).with_record_count(count));
     }
 }

@@ -1,11 +1,20 @@
 //! `standbys-configured`: a streams group has standby tasks only if it is configured to.
 
+use broker::ids::TopicPartition;
 use broker::metadata::STREAMS_VERSION;
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum StandbyViolation {
+    #[error("{host} has a standby of {changelog}, expected none with group.streams.num.standby.replicas=0")]
+    UnexpectedStandby { host: String, changelog: TopicPartition },
+}
 
 /// While `group.streams.num.standby.replicas` is 0 on every broker, each store that an instance of a streams
 /// group restores belongs to an active task. Source: KIP-1071.
@@ -36,11 +45,9 @@ impl Check for StandbysConfigured {
         }
         findings.count_comparison(1);
         if *is_standby {
-            let summary = format!(
-                "{} has a standby of {changelog}, expected none with group.streams.num.standby.replicas=0",
-                model.name(host)
-            );
-            findings.report(event, model, model.log_of(changelog), summary);
+            let problem =
+                StandbyViolation::UnexpectedStandby { host: model.name(host), changelog: changelog.clone() };
+            findings.report(event, model, model.log_of(changelog), problem);
         }
     }
 }

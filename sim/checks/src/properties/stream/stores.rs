@@ -7,9 +7,25 @@ use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::{EndOfRun, Model, ModelStep};
 use streams::{Position, Record, Store};
+use thiserror::Error;
 
 use super::{UNKNOWN_CHANGELOG, committed_records, known_offsets, store_conflict};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum StoreViolation {
+    #[error(
+        "the {store_kind} of {instance} differs from the committed content of {changelog} below offset \
+         {offset}"
+    )]
+    DiffersFromChangelog {
+        store_kind: &'static str,
+        instance: String,
+        changelog: TopicPartition,
+        offset: Offset,
+    },
+}
 
 /// A store matches its changelog when its task starts running or, with `STANDBY`, while it is a standby.
 /// A global store counts as that of a running task, and is compared up to once a second.
@@ -66,9 +82,9 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for ((name, changelog), reports) in &mut self.0 {
             let Some(index) = model.log_of(changelog) else { continue };
-            let known = known_offsets(changelog, model.log(index), end, model);
+            let comparable = known_offsets(changelog, model.log(index), end, model);
             let count = reports.len();
-            reports.retain(|(offset, ..)| known.contains(offset));
+            reports.retain(|(offset, ..)| comparable.contains(offset));
             findings.skip((count - reports.len()) as u64, UNKNOWN_CHANGELOG);
             sort_by_key(reports, |(offset, ..)| *offset);
             let mut store = Store::default();
@@ -81,11 +97,14 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
                 if store.digest() != *digest {
                     let instance = event.host.map(|host| model.name(host)).unwrap_or_default();
                     let store_kind = if STANDBY { "standby" } else { "store" };
-                    let summary = format!(
-                        "the {store_kind} of {instance} differs from the committed content of {changelog} below offset {offset}"
-                    );
+                    let problem = StoreViolation::DiffersFromChangelog {
+                        store_kind,
+                        instance: instance.clone(),
+                        changelog: changelog.clone(),
+                        offset: *offset,
+                    };
                     let what = format!("{instance} reports its {store_kind}");
-                    findings.anomaly(store_conflict(index, *offset, event, what, summary, model));
+                    findings.anomaly(store_conflict(index, *offset, event, what, problem, model));
                 }
             }
         }

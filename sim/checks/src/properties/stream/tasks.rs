@@ -7,9 +7,20 @@ use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{Model, ModelStep};
 use streams::assignor::TaskId;
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum OwnershipViolation {
+    #[error(
+        "{previous_owner} and {owner} both own task {} in generation {generation}, expected one owner",
+        task_name(*task)
+    )]
+    TwoOwners { previous_owner: String, owner: String, task: TaskId, generation: i32 },
+}
 
 /// A running instance that has joined its group.
 #[derive(Debug, Default)]
@@ -49,8 +60,9 @@ impl TaskOwnedOnce {
     /// Forgets the owners of an empty group, which can expire or be deleted and then counts its generations from the
     /// start. Only an instance that is still in an earlier generation can conflict with those.
     fn forget_generations(&mut self, group: &str) {
-        let is_in =
-            |host, generation| self.instances.get(&host).is_some_and(|own| own.generation == generation);
+        let is_in = |host, generation| {
+            self.instances.get(&host).is_some_and(|instance| instance.generation == generation)
+        };
         self.owners.retain(|(name, generation, _), host| name != group || is_in(*host, *generation));
     }
 }
@@ -94,15 +106,16 @@ impl Check for TaskOwnedOnce {
             if let Some(other) = other.filter(|other| *other != host) {
                 let previous_owner = model.name(other);
                 let owner = model.name(host);
-                let task = task_name(*task);
-                let summary = format!(
-                    "{previous_owner} and {owner} both own task {task} in generation {generation}, expected one \
-                     owner"
-                );
+                let problem = OwnershipViolation::TwoOwners {
+                    previous_owner,
+                    owner,
+                    task: *task,
+                    generation: *generation,
+                };
                 // A coordinator that has lost a generation reuses its number.
                 let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
                 let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
-                findings.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, summary));
+                findings.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, problem));
             }
         }
     }

@@ -8,9 +8,19 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{CheckerConfig, EndOfRun, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum TransactionViolation {
+    #[error("{failed} sends of {host} failed, and it cannot abort their transaction")]
+    CannotAbort { failed: u64, host: String },
+    #[error("a transaction of {host} with {records} records was aborted, expected it to commit")]
+    Aborted { host: String, records: u64 },
+}
 
 #[derive(Debug, Default)]
 struct Transaction {
@@ -95,10 +105,9 @@ impl Check for TransactionsCommit {
             let last = self.0.get(&producer.host).and_then(|all| all.last());
             if let Some(stuck) = last.filter(|last| last.failed > 0 && !last.is_abandoned && end.is_final()) {
                 let name = model.name(producer.host);
-                let summary =
-                    format!("{} sends of {name} failed, and it cannot abort their transaction", stuck.failed);
+                let problem = TransactionViolation::CannotAbort { failed: stuck.failed, host: name };
                 let anomaly =
-                    Anomaly::new(AnomalyKind::Unresolved, [Subject::Client(producer.host).whole()], summary);
+                    Anomaly::new(AnomalyKind::Unresolved, [Subject::Client(producer.host).whole()], problem);
                 findings.anomaly(anomaly.in_topic(&producer.topic).with_record_count(stuck.failed));
             }
             let replays = producer.has_checkpoints();
@@ -109,15 +118,12 @@ impl Check for TransactionsCommit {
                 if !commit.is_aborted(model) {
                     continue;
                 }
-                let summary = format!(
-                    "a transaction of {} with {} records was aborted, expected it to commit",
-                    model.name(producer.host),
-                    commit.sent
-                );
+                let problem =
+                    TransactionViolation::Aborted { host: model.name(producer.host), records: commit.sent };
                 let mut scopes = vec![Subject::Records(None).over(records)];
                 scopes.extend(commit.location.map(|(log, at)| Subject::Transactions(log).at(at)));
                 let anomaly =
-                    Anomaly::new(AnomalyKind::Uncommitted, scopes, summary).with_record_count(commit.sent);
+                    Anomaly::new(AnomalyKind::Uncommitted, scopes, problem).with_record_count(commit.sent);
                 findings.anomaly(anomaly.in_topic(&producer.topic).since(0));
             }
         }

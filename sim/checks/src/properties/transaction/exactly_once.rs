@@ -11,9 +11,39 @@ use plan::trace::{EventData, TraceEvent};
 use state::ledger::LedgerReader;
 use state::ranges::RangeSet;
 use state::{EndOfRun, GroupSpec, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ExactlyOnceViolation {
+    #[error(
+        "offset {offset} of {input} was transformed twice by {group}, and both outputs are committed: the \
+         second is at {output}:{output_offset}"
+    )]
+    TransformedTwice {
+        offset: Offset,
+        input: TopicPartition,
+        group: String,
+        output: TopicPartition,
+        output_offset: Offset,
+    },
+    #[error(
+        "the output of {group} for offset {offset} of {input}, at {output}:{output_offset}, was never \
+         delivered"
+    )]
+    OutputNotDelivered {
+        group: String,
+        offset: Offset,
+        input: TopicPartition,
+        output: TopicPartition,
+        output_offset: Offset,
+    },
+    #[error("no output of {group} for offset {first} of {partition} was ever delivered")]
+    NoOutput { group: String, first: Offset, partition: TopicPartition },
+}
 
 /// An input log of a group, with the offsets whose output copies were delivered.
 #[derive(Debug)]
@@ -131,7 +161,8 @@ impl ExactlyOnce {
     fn read(
         &mut self,
         partition: &TopicPartition,
-        (at, value): (Offset, Value),
+        at: Offset,
+        value: Value,
         model: &Model,
         findings: &mut Findings,
     ) {
@@ -146,13 +177,14 @@ impl ExactlyOnce {
         if !self.delivered.insert(value.0 as i64) || source.copied.insert(offset) {
             return;
         }
-        self.report_duplicate((run, offset), partition, at, model, findings);
+        self.report_duplicate(run, offset, partition, at, model, findings);
     }
 
     /// Reports that the output record at `at` is the second committed one for the input record at `offset`.
     fn report_duplicate(
         &self,
-        (run, offset): (OutputRun, Offset),
+        run: OutputRun,
+        offset: Offset,
         partition: &TopicPartition,
         at: Offset,
         model: &Model,
@@ -161,10 +193,13 @@ impl ExactlyOnce {
         let InputLog { group, log, .. } = &self.sources[run.source];
         let from = &model.log(*log).id.partition;
         let output = model.log_of(partition);
-        let summary = format!(
-            "offset {offset} of {from} was transformed twice by {group}, and both outputs are committed: \
-             the second is at {partition}:{at}"
-        );
+        let problem = ExactlyOnceViolation::TransformedTwice {
+            offset,
+            input: from.clone(),
+            group: group.clone(),
+            output: partition.clone(),
+            output_offset: at,
+        };
         let copies = self.committed_outputs(run.source, offset);
         let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
         scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
@@ -175,7 +210,7 @@ impl ExactlyOnce {
         // Each repetition needs a cause of its own, after the copy before it.
         let earlier = copies.iter().map(|(_, event)| *event).filter(|event| *event < run.event);
         let since = if earlier.clone().count() > 1 { earlier.max() } else { None };
-        let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, summary)
+        let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, problem)
             .since(since.unwrap_or(0))
             .at(output, at..at + 1)
             .reported_under(from.clone());
@@ -208,7 +243,8 @@ impl ExactlyOnce {
     fn check_undelivered_copy(
         &self,
         copy: PendingOutput,
-        input: (OutputRun, Offset),
+        run: OutputRun,
+        offset: Offset,
         model: &Model,
         findings: &mut Findings,
     ) {
@@ -217,7 +253,7 @@ impl ExactlyOnce {
             return;
         }
         if copy.is_committed && !output.is_deleted && is_intact(&output.id.partition.topic, model) {
-            self.report_duplicate(input, &output.id.partition, copy.offset, model, findings);
+            self.report_duplicate(run, offset, &output.id.partition, copy.offset, model, findings);
         } else {
             findings.skip(
                 1,
@@ -228,13 +264,14 @@ impl ExactlyOnce {
 
     /// Reports the inputs whose copies were written and never delivered to `reader`.
     fn check_pending(&mut self, group: &str, reader: HostId, model: &Model, findings: &mut Findings) {
-        let own = |(value, copy): (&Value, &PendingOutput)| Some((*value, *copy, self.input_of(*value)?));
-        let mut copies: Vec<_> = self.pending.iter().filter_map(own).collect();
+        let with_input =
+            |(value, copy): (&Value, &PendingOutput)| Some((*value, *copy, self.input_of(*value)?));
+        let mut copies: Vec<_> = self.pending.iter().filter_map(with_input).collect();
         copies.retain(|(.., (run, _))| self.sources[run.source].group == group);
         copies.sort_by_key(|(_, copy, _)| !copy.is_committed);
         for (value, copy, (run, offset)) in copies {
             if self.sources[run.source].copied.contains(offset) {
-                self.check_undelivered_copy(copy, (run, offset), model, findings);
+                self.check_undelivered_copy(copy, run, offset, model, findings);
                 continue;
             }
             let InputLog { log, copied, .. } = &mut self.sources[run.source];
@@ -265,12 +302,15 @@ impl ExactlyOnce {
                 if is_passed { AnomalyKind::OutputNotDelivered } else { AnomalyKind::OutputNotProduced };
             let from = &model.log(*log).id.partition;
             let to = &model.log(copy.log).id.partition;
-            let summary = format!(
-                "the output of {group} for offset {offset} of {from}, at {to}:{}, was never delivered",
-                copy.offset
-            );
+            let problem = ExactlyOnceViolation::OutputNotDelivered {
+                group: group.to_owned(),
+                offset,
+                input: from.clone(),
+                output: to.clone(),
+                output_offset: copy.offset,
+            };
             findings.anomaly(
-                Anomaly::new(kind, scopes, summary).at(copy.log, copy.offset..copy.offset + 1).since(0),
+                Anomaly::new(kind, scopes, problem).at(copy.log, copy.offset..copy.offset + 1).since(0),
             );
         }
     }
@@ -288,7 +328,11 @@ impl ExactlyOnce {
                     0
                 };
             let reader = LedgerReader::Group(group.into());
-            let reads = model.ledger().reads_of(&reader).find(|(own, _)| *own == index).map(|(_, read)| read);
+            let reads = model
+                .ledger()
+                .reads_of(&reader)
+                .find(|(read_log, _)| *read_log == index)
+                .map(|(_, read)| read);
             // `failover-reads-all` covers the records that the group has passed on another cluster.
             if let Some(read) = reads {
                 for range in read.elsewhere.ranges() {
@@ -297,11 +341,14 @@ impl ExactlyOnce {
             }
             for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
                 let Some(first) = log.first_readable(from, to, spec.is_read_committed) else { continue };
-                let summary =
-                    format!("no output of {group} for offset {first} of {partition} was ever delivered");
+                let problem = ExactlyOnceViolation::NoOutput {
+                    group: group.to_owned(),
+                    first,
+                    partition: partition.clone(),
+                };
                 let scopes = Scope::of_unread_by(group, index, first..to, spec.is_read_committed);
                 let anomaly =
-                    Anomaly::new(AnomalyKind::OutputNotProduced, scopes, summary).at(index, first..to);
+                    Anomaly::new(AnomalyKind::OutputNotProduced, scopes, problem).at(index, first..to);
                 // `group-reads-all` counts the input that the group has not processed.
                 let is_processed = reads.is_some_and(|read| read.gaps(first, first + 1).is_empty());
                 let is_passed = is_processed || first < self.sources[source].last_delivered;
@@ -370,8 +417,8 @@ impl Check for ExactlyOnce {
             EventData::Client(HistoryEvent::Polled { partition, records, .. })
                 if model.config().reads_transactions(host, &partition.topic) =>
             {
-                for record in records.iter() {
-                    self.read(partition, *record, model, findings);
+                for &(offset, value) in records.iter() {
+                    self.read(partition, offset, value, model, findings);
                 }
             }
             _ => {}

@@ -3,15 +3,23 @@
 use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::ranges::RangeSet;
 use state::{EndOfRun, Model, ModelStep};
+use thiserror::Error;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum AbortedReadViolation {
+    #[error("{host} received offset {offset} of {partition}, whose transaction was aborted")]
+    Received { host: String, offset: Offset, partition: TopicPartition },
+}
 
 /// No application receives a record of an aborted transaction. Source: T-4; KIP-98.
 ///
@@ -35,15 +43,15 @@ pub struct NoAbortedReads {
 fn aborted_read(reader: HostId, log: usize, from: Offset, to: Offset, model: &Model) -> Anomaly {
     let name = model.name(reader);
     let partition = &model.log(log).id.partition;
-    let summary = format!("{name} received offset {from} of {partition}, whose transaction was aborted");
+    let problem = AbortedReadViolation::Received { host: name, offset: from, partition: partition.clone() };
     let scopes = [Subject::Transactions(log).over(from..to), Subject::Client(reader).whole()];
-    Anomaly::new(AnomalyKind::AbortedRead, scopes, summary)
+    Anomaly::new(AnomalyKind::AbortedRead, scopes, problem)
         .at(log, from..to)
         .with_record_count((to - from) as u64)
 }
 
 /// Like [`aborted_read`], for one record whose producer was notified of the abort.
-fn aborted_record(value: Value, (reader, log, offset): (HostId, usize, Offset), model: &Model) -> Anomaly {
+fn aborted_record(value: Value, reader: HostId, log: usize, offset: Offset, model: &Model) -> Anomaly {
     let mut anomaly = aborted_read(reader, log, offset, offset + 1, model);
     anomaly.scopes.push(Subject::Records(None).at(value.0 as i64));
     anomaly
@@ -56,8 +64,8 @@ impl NoAbortedReads {
         if is_aborted {
             findings.evaluations += last.0 - first.0 + 1;
             self.aborted.insert_range(first.0 as i64, last.0 as i64 + 1);
-            for (value, read) in read_while_open {
-                findings.anomaly(aborted_record(value, read, model));
+            for (value, (reader, log, offset)) in read_while_open {
+                findings.anomaly(aborted_record(value, reader, log, offset, model));
             }
         }
     }
@@ -84,7 +92,7 @@ impl NoAbortedReads {
         for run in records.chunk_by(|previous, next| is_aborted(previous.1) == is_aborted(next.1)) {
             if is_aborted(run[0].1) {
                 for (offset, value) in run.iter() {
-                    findings.anomaly(aborted_record(*value, (host, log, *offset), model));
+                    findings.anomaly(aborted_record(*value, host, log, *offset, model));
                 }
             } else {
                 received.insert_polled(run)

@@ -6,14 +6,31 @@ use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
 use broker::metadata::TRANSACTION_VERSION;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use super::timeouts::measurement_error;
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum StateViolation {
+    #[error("made an illegal state transition from {from:?} to {to:?}")]
+    IllegalTransition { from: TransactionState, to: TransactionState },
+    #[error("went back from producer epoch {epoch} to {next_epoch}, expected no decrease")]
+    EpochDecreased { epoch: ProducerEpoch, next_epoch: ProducerEpoch },
+    #[error("is {state:?} in producer epoch {epoch}, which fenced its producer; expected a later epoch")]
+    FencingEpochReused { state: TransactionState, epoch: ProducerEpoch },
+    #[error(
+        "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms allows",
+        idle.as_millis()
+    )]
+    ExpiredEarly { idle: Duration },
+}
 
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
 /// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
@@ -69,23 +86,17 @@ fn check_transition(
     before: &Reported,
     after: &Reported,
     model: &Model,
-) -> Option<String> {
+) -> Option<StateViolation> {
     let (id, epoch) = before.producer;
     let (next_id, next_epoch) = after.producer;
     if !is_valid_transition(before.state, after.state) {
-        return Some(format!(
-            "made an illegal state transition from {:?} to {:?}",
-            before.state, after.state
-        ));
+        return Some(StateViolation::IllegalTransition { from: before.state, to: after.state });
     }
     if id == next_id && next_epoch < epoch {
-        return Some(format!("went back from producer epoch {epoch} to {next_epoch}, expected no decrease"));
+        return Some(StateViolation::EpochDecreased { epoch, next_epoch });
     }
     if after.is_fencing_epoch && matches!(after.state, TransactionState::Empty | TransactionState::Ongoing) {
-        return Some(format!(
-            "is {:?} in producer epoch {epoch}, which fenced its producer; expected a later epoch",
-            after.state
-        ));
+        return Some(StateViolation::FencingEpochReused { state: after.state, epoch });
     }
     let since = before.written_after?;
     if after.state != TransactionState::Dead {
@@ -97,11 +108,7 @@ fn check_transition(
         return None;
     }
 
-    Some(format!(
-        "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
-             allows",
-        idle.as_millis()
-    ))
+    Some(StateViolation::ExpiredEarly { idle })
 }
 
 impl Check for TransactionStates {
@@ -142,8 +149,8 @@ impl Check for TransactionStates {
                         || !self.has_had_version_2 && is_fencing_abort(before, &after);
                     if let Some(problem) = check_transition(transactional_id, before, &after, model) {
                         let log = model.transaction_log(transactional_id);
-                        let summary = format!("transactional id {transactional_id} {problem}");
-                        findings.report(event, model, log, summary);
+                        let problem = Problem::by(format!("transactional id {transactional_id}"), problem);
+                        findings.report(event, model, log, problem);
                     }
                 }
                 self.reported.insert(key, after);

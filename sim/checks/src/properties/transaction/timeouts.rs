@@ -10,8 +10,21 @@ use broker::trace::{Observation, TransactionState};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum TimeoutViolation {
+    #[error(
+        "the transaction of {transactional_id} timed out after at most {} ms, expected no timeout before \
+         transaction.timeout.ms={}",
+        elapsed.as_millis(),
+        timeout.as_millis()
+    )]
+    TimedOutEarly { transactional_id: String, elapsed: Duration, timeout: Duration },
+}
 
 /// A coordinator times out a transaction no earlier than the producer's `transaction.timeout.ms` after it
 /// began. One that stays open leaves records unread, which is harm. Source: KIP-98;
@@ -85,14 +98,12 @@ impl TransactionTimeouts {
         let error = measurement_error(&key.1, after, model);
         findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
-            let summary = format!(
-                "the transaction of {} timed out after at most {} ms, expected no timeout before \
-                 transaction.timeout.ms={}",
-                key.1,
-                (event.at - after).as_millis(),
-                timeout.as_millis()
-            );
-            findings.report(event, model, model.transaction_log(&key.1), summary);
+            let problem = TimeoutViolation::TimedOutEarly {
+                transactional_id: key.1.to_string(),
+                elapsed: event.at - after,
+                timeout,
+            };
+            findings.report(event, model, model.transaction_log(&key.1), problem);
         }
     }
 }

@@ -9,11 +9,40 @@ use broker::zookeeper_controller::ZkModeEvent;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, ModelStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::problem::display_or;
+use crate::{Check, Findings, Interest, Problem};
 
-/// The log that a problem concerns, and its description.
-pub(super) type Problem = (Option<usize>, String);
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum ConvergenceViolation {
+    #[error("expected one active controller, found none")]
+    NoController,
+    #[error("expected one active controller, found {}", describe_controllers(active))]
+    SeveralControllers { active: Vec<(String, i32)> },
+    #[error(
+        "{log} on {host}: the partition epoch in the metadata cache is {}, expected {expected} as in \
+         ZooKeeper",
+        display_or(seen, "missing")
+    )]
+    StaleMetadataCache { log: LogId, host: String, seen: Option<PartitionEpoch>, expected: PartitionEpoch },
+    #[error(
+        "{log} on {host}: the leader epoch of the replica is {}, expected {expected} as in ZooKeeper",
+        display_or(seen, "missing")
+    )]
+    StaleRole { log: LogId, host: String, seen: Option<LeaderEpoch>, expected: LeaderEpoch },
+}
+
+/// Lists controllers, given by their names and controller epochs.
+fn describe_controllers(active: &[(String, i32)]) -> String {
+    let all: Vec<String> =
+        active.iter().map(|(name, epoch)| format!("{name} in controller epoch {epoch}")).collect();
+    all.join(" and ")
+}
+
+/// Why a goal is not reached, and the log that this concerns.
+pub(super) type UnmetGoal = (Option<usize>, Problem);
 
 /// A condition that a fault-free cluster must reach.
 pub trait Goal: Default + Send {
@@ -22,7 +51,7 @@ pub trait Goal: Default + Send {
     /// Processes one event.
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep);
     /// Returns the first reason why the goal is not reached.
-    fn problem(&self, model: &Model) -> Option<Problem>;
+    fn problem(&self, model: &Model) -> Option<UnmetGoal>;
 }
 
 /// Checks that the same problem does not last for `PERSISTENT` in a cluster that has been fault-free for a
@@ -31,7 +60,7 @@ pub trait Goal: Default + Send {
 pub struct Converges<G> {
     goal: G,
     /// The problem at the last tick, and when it was first seen.
-    last: Option<(Problem, Instant)>,
+    last: Option<(UnmetGoal, Instant)>,
     is_reported: bool,
 }
 
@@ -48,12 +77,11 @@ impl<G: Goal> Check for Converges<G> {
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let Some(faults_ended) = model.fault_free_since() else { return };
-        let Some(problem) = self.goal.problem(model) else {
+        let Some(unmet) = self.goal.problem(model) else {
             self.last = None;
             return findings.count_comparison(1);
         };
-        let since =
-            self.last.take().filter(|(last, _)| *last == problem).map_or(event.at, |(_, since)| since);
+        let since = self.last.take().filter(|(last, _)| *last == unmet).map_or(event.at, |(_, since)| since);
         let config = model.config();
         let fault_free = event.at - faults_ended;
         let request_timeout = config.nodes().map(|node| node.request_timeout).max();
@@ -61,10 +89,11 @@ impl<G: Goal> Check for Converges<G> {
         if fault_free > bound + PERSISTENT && event.at - since > PERSISTENT && !self.is_reported {
             self.is_reported = true;
             findings.count_comparison(1);
-            let summary = format!("{} s after the last fault: {}", fault_free.as_secs(), problem.1);
-            findings.report(event, model, problem.0, summary);
+            let subject = format!("{} s after the last fault", fault_free.as_secs());
+            let problem = Problem::about(subject, unmet.1.clone());
+            findings.report(event, model, unmet.0, problem);
         }
-        self.last = Some((problem, since));
+        self.last = Some((unmet, since));
     }
 }
 
@@ -88,17 +117,18 @@ impl Goal for OneController {
         };
     }
 
-    fn problem(&self, model: &Model) -> Option<Problem> {
+    fn problem(&self, model: &Model) -> Option<UnmetGoal> {
         let cluster = model.cluster();
         let is_registered = |(node, host)| model.is_running(host) && cluster.is_fenced(node) == Some(false);
-        let describe =
-            |(host, epoch): (&HostId, _)| format!("{} in controller epoch {epoch}", model.name(*host));
-        let seen = match self.active.len() {
-            0 if cluster.nodes().any(is_registered) => "none".to_owned(),
+        let problem = match self.active.len() {
+            0 if cluster.nodes().any(is_registered) => ConvergenceViolation::NoController,
             0 | 1 => return None,
-            _ => self.active.iter().map(describe).collect::<Vec<_>>().join(" and "),
+            _ => {
+                let active = self.active.iter().map(|(host, epoch)| (model.name(*host), *epoch)).collect();
+                ConvergenceViolation::SeveralControllers { active }
+            }
         };
-        Some((None, format!("expected one active controller, found {seen}")))
+        Some((None, problem.into()))
     }
 }
 
@@ -115,12 +145,12 @@ struct View {
 }
 
 impl BrokerViews {
-    fn difference(&self, host: HostId, index: usize, log: &LogModel, model: &Model) -> Option<String> {
+    fn difference(&self, host: HostId, index: usize, log: &LogModel, model: &Model) -> Option<Problem> {
         let node = model.node_of(host)?;
         let state = log.partition.as_ref()?;
         let view = self.0.get(&host);
-        let cached = view.and_then(|it| it.cached.get(&log.id));
-        let role = view.and_then(|it| it.roles.get(&index));
+        let cached = view.and_then(|view| view.cached.get(&log.id));
+        let role = view.and_then(|view| view.roles.get(&index));
         let has_role = state.leader.is_some()
             && state.replicas.contains(&node)
             && !model.is_offline(log, node)
@@ -129,16 +159,24 @@ impl BrokerViews {
         let is_unknown = log.resent_write.as_ref().is_some_and(|write| write.is_cache_stale);
         let is_current = cached == Some(&state.partition_epoch)
             || is_unknown && cached.copied().unwrap_or(-1) == state.partition_epoch - 1;
-        let (subject, seen, expected) = if !is_current {
-            ("the partition epoch in the metadata cache", cached, state.partition_epoch)
+        let problem = if !is_current {
+            ConvergenceViolation::StaleMetadataCache {
+                log: log.id.clone(),
+                host: model.name(host),
+                seen: cached.copied(),
+                expected: state.partition_epoch,
+            }
         } else if has_role && role != Some(&state.leader_epoch) {
-            ("the leader epoch of the replica", role, state.leader_epoch)
+            ConvergenceViolation::StaleRole {
+                log: log.id.clone(),
+                host: model.name(host),
+                seen: role.copied(),
+                expected: state.leader_epoch,
+            }
         } else {
             return None;
         };
-        let name = model.name(host);
-        let seen = seen.map_or("missing".to_owned(), i32::to_string);
-        Some(format!("{} on {name}: {subject} is {seen}, expected {expected} as in ZooKeeper", log.id))
+        Some(problem.into())
     }
 }
 
@@ -164,7 +202,7 @@ impl Goal for BrokerViews {
         }
     }
 
-    fn problem(&self, model: &Model) -> Option<Problem> {
+    fn problem(&self, model: &Model) -> Option<UnmetGoal> {
         // Brokers cannot know what the migration driver has yet to send them.
         if model.write_behind_since().is_some() {
             return None;

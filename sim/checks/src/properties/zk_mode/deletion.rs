@@ -7,10 +7,23 @@ use broker::ids::{NodeId, TopicPartition};
 use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::trace::TraceEvent;
 use state::{Model, ModelStep};
+use thiserror::Error;
 
-use super::convergence::{Goal, Problem};
+use super::convergence::{Goal, UnmetGoal};
 use super::{Writes, zk_mode_event};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum DeletionViolation {
+    #[error(
+        "topic {topic} was removed from ZooKeeper, expected broker {broker} to delete its replica of \
+         {partition} first"
+    )]
+    RemovedBeforeReplicas { topic: String, broker: NodeId, partition: TopicPartition },
+    #[error("topic {topic} is still marked for deletion, although all brokers serve")]
+    StillMarked { topic: String },
+}
 
 /// Checks that a topic's znode is removed only after the broker of every replica has confirmed its deletion.
 #[derive(Debug, Default)]
@@ -43,10 +56,12 @@ impl Check for DeletionConfirmed {
                 let is_kept =
                     |replica: &&(_, _)| self.started.contains(&replica.0) && !self.deleted.contains(*replica);
                 if let Some((partition, broker)) = replicas.iter().find(is_kept) {
-                    let summary = format!(
-                        "topic {topic} was removed from ZooKeeper, expected broker {broker} to delete its replica of {partition} first"
-                    );
-                    findings.report(event, model, None, summary);
+                    let problem = DeletionViolation::RemovedBeforeReplicas {
+                        topic: topic.to_string(),
+                        broker: *broker,
+                        partition: partition.clone(),
+                    };
+                    findings.report(event, model, None, problem);
                 }
                 self.started.retain(|partition| partition.topic != *topic);
             }
@@ -75,7 +90,7 @@ impl Goal for DeletionsComplete {
         }
     }
 
-    fn problem(&self, model: &Model) -> Option<Problem> {
+    fn problem(&self, model: &Model) -> Option<UnmetGoal> {
         let topic = self.marked.first()?;
         let cluster = model.cluster();
         let mut brokers = cluster
@@ -86,6 +101,6 @@ impl Goal for DeletionsComplete {
             return None;
         }
 
-        Some((None, format!("topic {topic} is still marked for deletion, although all brokers serve")))
+        Some((None, DeletionViolation::StillMarked { topic: topic.to_string() }.into()))
     }
 }

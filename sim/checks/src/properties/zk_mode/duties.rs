@@ -6,8 +6,20 @@ use broker::time::Instant;
 use plan::trace::TraceEvent;
 use scenarios::model::FaultType;
 use state::{Firing, Model, ModelStep, PartitionStep};
+use thiserror::Error;
 
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum ControllerViolation {
+    #[error("the first ISR lacks broker {node}, expected every working replica")]
+    FirstIsrIncomplete { node: NodeId },
+    #[error("the reassignment has ended, expected it to wait until broker {node} is in sync")]
+    ReassignmentEndedEarly { node: NodeId },
+    #[error("leader {leader} is replaced, expected no election with auto.leader.rebalance.enable=false")]
+    UnrequestedElection { leader: NodeId },
+}
 
 /// A first ISR has every working replica, a reassignment ends only after its targets were in sync, and a working leader is
 /// replaced only on request. Source: `KafkaController`.
@@ -18,8 +30,8 @@ pub struct ControllerActs {
 }
 
 impl ControllerActs {
-    /// Describes what is wrong with a partition's new state.
-    fn wrong_change(&self, change: &PartitionStep, model: &Model) -> Option<String> {
+    /// Returns what is wrong with a partition's new state.
+    fn wrong_change(&self, change: &PartitionStep, model: &Model) -> Option<ControllerViolation> {
         let log = model.log(change.log);
         let config = model.config();
         let state = log.partition.as_ref()?;
@@ -30,14 +42,12 @@ impl ControllerActs {
         let Some(before) = &change.before else {
             let node = outside
                 .find(|node| model.fault_free_since() == Some(Instant::ZERO) && model.is_serving(**node))?;
-            return Some(format!("the first ISR lacks broker {node}, expected every working replica"));
+            return Some(ControllerViolation::FirstIsrIncomplete { node: *node });
         };
         if let Some(node) = outside.find(|node| before.adding.contains(node) && !state.adding.contains(node))
             && !self.moved.contains(&(change.log, *node))
         {
-            return Some(format!(
-                "the reassignment has ended, expected it to wait until broker {node} is in sync"
-            ));
+            return Some(ControllerViolation::ReassignmentEndedEarly { node: *node });
         }
         let replaced = before
             .leader
@@ -51,9 +61,7 @@ impl ControllerActs {
             return None;
         }
 
-        Some(format!(
-            "leader {replaced} is replaced, expected no election with auto.leader.rebalance.enable=false"
-        ))
+        Some(ControllerViolation::UnrequestedElection { leader: replaced })
     }
 
     fn track_reassignment(&mut self, log: usize, model: &Model) {
@@ -73,7 +81,7 @@ impl Check for ControllerActs {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(change) = &step.partition else { return };
         let problem = self.wrong_change(change, model);
-        let problem = problem.map(|problem| format!("{}: {problem}", model.log(change.log).id));
+        let problem = problem.map(|problem| Problem::about(&model.log(change.log).id, problem));
         findings.compared(event, model, step.log, problem);
         self.track_reassignment(change.log, model);
     }

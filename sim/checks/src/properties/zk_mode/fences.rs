@@ -1,15 +1,40 @@
 //! Checks of the fences against stale controllers and stale requests.
 
 use broker::collections::VecMap;
-use broker::ids::BrokerEpoch;
+use broker::ids::{BrokerEpoch, TopicPartition};
 use broker::trace::Observation;
 use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use super::{Writes, zk_mode_event};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum FencingViolation {
+    #[error("{second} won controller epoch {epoch}, which {first} had already won")]
+    EpochWonTwice { second: String, epoch: i32, first: String },
+    #[error(
+        "{partition}: the state was written in controller epoch {writer_epoch}, expected the current epoch \
+         {current}"
+    )]
+    StaleWrite { partition: TopicPartition, writer_epoch: i32, current: i32 },
+    #[error(
+        "{host} applied {api} with controller epoch {controller_epoch} and broker epoch {broker_epoch}, \
+         expected at least {min_controller_epoch} and {min_broker_epoch}"
+    )]
+    StaleRequest {
+        host: String,
+        api: String,
+        controller_epoch: i32,
+        broker_epoch: BrokerEpoch,
+        min_controller_epoch: i32,
+        min_broker_epoch: BrokerEpoch,
+    },
+}
 
 /// Checks that at most one broker wins each controller epoch, and that ZooKeeper applies no partition state of
 /// a controller once a later epoch exists. Several brokers may believe that they are the controller. Source:
@@ -34,7 +59,7 @@ impl Check for ControllerEpochsFenced {
                 let twice = |first| {
                     let first = model.name(first);
                     let second = model.name(host);
-                    format!("{second} won controller epoch {epoch}, which {first} had already won")
+                    FencingViolation::EpochWonTwice { second, epoch: *epoch, first }
                 };
                 (None, self.winners.insert(*epoch, host).map(twice))
             }
@@ -42,10 +67,10 @@ impl Check for ControllerEpochsFenced {
             (_, Some(ZnodeWrite::State { partition, state, .. })) => {
                 let writer = state.controller_epoch;
                 let current = self.epoch;
-                let stale = || {
-                    format!(
-                        "{partition}: the state was written in controller epoch {writer}, expected the current epoch {current}"
-                    )
+                let stale = || FencingViolation::StaleWrite {
+                    partition: partition.clone(),
+                    writer_epoch: writer,
+                    current,
                 };
                 (model.log_of(partition), (writer != current).then(stale))
             }
@@ -87,16 +112,19 @@ impl Check for ControlRequestsFenced {
                 error: None,
                 ..
             }) => {
-                let (highest, own) = self.epochs.entry(host).or_default();
-                let own = &own[usize::from(*is_kraft)];
+                let (highest, broker_epochs) = self.epochs.entry(host).or_default();
+                let registered = &broker_epochs[usize::from(*is_kraft)];
                 findings.count_comparison(1);
-                if controller_epoch < highest || broker_epoch < own {
-                    let summary = format!(
-                        "{} applied {api} with controller epoch {controller_epoch} and broker epoch \
-                         {broker_epoch}, expected at least {highest} and {own}",
-                        model.name(host)
-                    );
-                    findings.report(event, model, None, summary);
+                if controller_epoch < highest || broker_epoch < registered {
+                    let problem = FencingViolation::StaleRequest {
+                        host: model.name(host),
+                        api: api.to_string(),
+                        controller_epoch: *controller_epoch,
+                        broker_epoch: *broker_epoch,
+                        min_controller_epoch: *highest,
+                        min_broker_epoch: *registered,
+                    };
+                    findings.report(event, model, None, problem);
                 }
                 *highest = *controller_epoch.max(highest);
             }

@@ -1,7 +1,7 @@
 //! Checks of ISR changes in ZooKeeper mode.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::zookeeper_client::Version;
@@ -10,9 +10,31 @@ use broker::zookeeper_controller::znodes::PartitionState;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
+use thiserror::Error;
 
 use super::Writes;
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum PartitionViolation {
+    #[error("the ISR is empty, expected its last member to stay")]
+    EmptyIsr,
+    #[error("the partition epoch is {version}, expected {expected}")]
+    WrongPartitionEpoch { version: Version, expected: Version },
+    #[error("leader {leader} has epoch {epoch}, expected {expected}")]
+    WrongLeaderEpoch { leader: NodeId, epoch: LeaderEpoch, expected: LeaderEpoch },
+    #[error(
+        "the ISR {isr:?} was written in leader epoch {epoch} although the leader did not propose it, \
+         expected a new epoch"
+    )]
+    IsrNotProposed { isr: Vec<i32>, epoch: LeaderEpoch },
+    #[error(
+        "{log}: the high watermark is {max_high_watermark} after the ISR has shrunk to the leader, expected \
+         its log end offset {end}"
+    )]
+    HighWatermarkNotAdvanced { log: LogId, max_high_watermark: Offset, end: Offset },
+}
 
 /// Checks each write of a partition's state znode. Its version rises by 1, and the ISR is not empty. A write
 /// by the controller's own decision raises the leader epoch by 1. Any other keeps the leader, and has an ISR
@@ -32,28 +54,28 @@ impl PartitionWritesLegal {
         version: Version,
         new: &PartitionState,
         model: &Model,
-    ) -> Option<String> {
+    ) -> Option<PartitionViolation> {
         let epoch = new.leader_epoch;
         let isr = new.isr.iter().map(|node| node.0).collect::<Vec<_>>();
         if isr.is_empty() {
-            return Some("the ISR is empty, expected its last member to stay".to_owned());
+            return Some(PartitionViolation::EmptyIsr);
         }
         let (old_version, old) = self.states.get(id)?;
         if version <= 0 {
             return None;
         }
         if version != old_version + 1 {
-            return Some(format!("the partition epoch is {version}, expected {}", old_version + 1));
+            return Some(PartitionViolation::WrongPartitionEpoch { version, expected: old_version + 1 });
         }
         if epoch == old.leader_epoch + 1 {
             return None;
         }
         if (epoch, new.leader) != (old.leader_epoch, old.leader) {
-            return Some(format!(
-                "leader {} has epoch {epoch}, expected {}",
-                new.leader,
-                old.leader_epoch + 1
-            ));
+            return Some(PartitionViolation::WrongLeaderEpoch {
+                leader: new.leader,
+                epoch,
+                expected: old.leader_epoch + 1,
+            });
         }
         let proposal = (epoch, new.isr.iter().copied().collect());
         // The proposals for a topic that is marked for deletion do not reach the checks.
@@ -64,9 +86,7 @@ impl PartitionWritesLegal {
             return None;
         }
 
-        Some(format!(
-            "the ISR {isr:?} was written in leader epoch {epoch} although the leader did not propose it, expected a new epoch"
-        ))
+        Some(PartitionViolation::IsrNotProposed { isr, epoch })
     }
 }
 
@@ -84,7 +104,7 @@ impl Check for PartitionWritesLegal {
             return;
         };
         let problem =
-            self.problem(partition, *version, state, model).map(|problem| format!("{partition}: {problem}"));
+            self.problem(partition, *version, state, model).map(|problem| Problem::about(partition, problem));
         findings.compared(event, model, model.log_of(partition), problem);
         if let Some(proposed) = self.proposed.get_mut(partition) {
             proposed.retain(|(epoch, _)| *version > 0 && *epoch == state.leader_epoch);
@@ -125,7 +145,8 @@ impl Check for HighWatermarkFollowsShrink {
             .topic_configs(&log.id.partition.topic)
             .iter()
             .all(|config| config.min_insync_replicas == 1 && config.flush_messages == i64::MAX);
-        let are_others_behind = log.replicas.iter().all(|(other, it)| *other == host || it.chain.end() < end);
+        let are_others_behind =
+            log.replicas.iter().all(|(other, replica)| *other == host || replica.chain.end() < end);
         if !commits_alone || !are_others_behind {
             return;
         }
@@ -148,11 +169,12 @@ impl Check for HighWatermarkFollowsShrink {
             if event.at > *since && !log.is_deleted && model.leader_of(log) == Some(*host) {
                 findings.count_comparison(1);
                 if log.max_high_watermark < *end {
-                    let summary = format!(
-                        "{}: the high watermark is {} after the ISR has shrunk to the leader, expected its log end offset {end}",
-                        log.id, log.max_high_watermark
-                    );
-                    findings.report(event, model, Some(*index), summary);
+                    let problem = PartitionViolation::HighWatermarkNotAdvanced {
+                        log: log.id.clone(),
+                        max_high_watermark: log.max_high_watermark,
+                        end: *end,
+                    };
+                    findings.report(event, model, Some(*index), problem);
                 }
             }
             event.at == *since

@@ -5,9 +5,31 @@ use broker::collections::VecMap;
 use broker::zookeeper_client::{ServerRole, SyncMode, ZooKeeperEvent, Zxid};
 use plan::HostId;
 use state::Model;
+use thiserror::Error;
 
 use super::Comparison::{self, Holds, Inconsistent, Lost, Skipped, Violated};
 use super::Property;
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum BroadcastViolation {
+    #[error("becomes the leader of epoch {epoch}, which {earlier} has led")]
+    EpochLedTwice { epoch: i64, earlier: String },
+    #[error("applies zxid {zxid:#x} after {last_applied:#x}, expected after {expected:#x}")]
+    WrongPredecessor { zxid: Zxid, last_applied: Zxid, expected: Zxid },
+    #[error("applies zxid {zxid:#x} although the history up to {newest:#x} was committed without it")]
+    NotInHistory { zxid: Zxid, newest: Zxid },
+    #[error("applies zxid {zxid:#x} with digest {digest:08x}, expected {expected:08x}")]
+    WrongDigest { zxid: Zxid, digest: u32, expected: u32 },
+    #[error("truncates its history to zxid {kept:#x}, but {zxid:#x} is committed")]
+    CommittedTruncated { kept: Zxid, zxid: Zxid },
+    #[error("commits zxid {zxid:#x} when {copies} of {servers} servers have synced it, too few")]
+    CommitWithoutMajority { zxid: Zxid, copies: usize, servers: usize },
+    #[error("leads with a history up to zxid {last_zxid:#x}, but {committed:#x} is committed")]
+    LeaderIncomplete { last_zxid: Zxid, committed: Zxid },
+    #[error("is at zxid {zxid:#x} under the latest leader, but a client has seen {seen:#x}")]
+    BehindClient { zxid: Zxid, seen: Zxid },
+}
 
 /// An epoch is established once, by one leader. A standalone server has only epoch 0.
 #[derive(Default)]
@@ -21,10 +43,9 @@ impl Property for ElectionSafety {
             return None;
         };
         Some(match self.leaders.insert(epoch, host) {
-            Some(earlier) if epoch > 0 || earlier != host => Inconsistent(format!(
-                "becomes the leader of epoch {epoch}, which {} has led",
-                model.name(earlier)
-            )),
+            Some(earlier) if epoch > 0 || earlier != host => {
+                Inconsistent(BroadcastViolation::EpochLedTwice { epoch, earlier: model.name(earlier) }.into())
+            }
             _ => Holds,
         })
     }
@@ -50,20 +71,22 @@ impl HistoriesAgree {
         if zxid > newest {
             self.committed.insert(zxid, digest);
         }
-        let own = self.applied.insert(host, zxid).unwrap_or(previous);
-        let problem = if own != expected {
-            format!("after {own:#x}, expected after {expected:#x}")
+        let last_applied = self.applied.insert(host, zxid).unwrap_or(previous);
+        let problem = if last_applied != expected {
+            BroadcastViolation::WrongPredecessor { zxid, last_applied, expected }
         } else {
             match self.committed.get(&zxid) {
-                None => format!("although the history up to {newest:#x} was committed without it"),
-                Some(first) if *first != digest => format!("with digest {digest:08x}, expected {first:08x}"),
+                None => BroadcastViolation::NotInHistory { zxid, newest },
+                Some(first) if *first != digest => {
+                    BroadcastViolation::WrongDigest { zxid, digest, expected: *first }
+                }
                 Some(_) => return Holds,
             }
         };
         if self.ambiguous_from.is_some_and(|from| from <= zxid) {
             return Skipped("an epoch had two leaders");
         }
-        Inconsistent(format!("applies zxid {zxid:#x} {problem}"))
+        Inconsistent(problem.into())
     }
 
     /// Compares the synchronization of a follower that keeps its history up to `kept` and had it up to
@@ -75,7 +98,7 @@ impl HistoriesAgree {
         }
         Some(match self.committed.range(..=from).next_back() {
             Some((zxid, _)) if *zxid > kept => {
-                Inconsistent(format!("truncates its history to zxid {kept:#x}, but {zxid:#x} is committed"))
+                Inconsistent(BroadcastViolation::CommittedTruncated { kept, zxid: *zxid }.into())
             }
             _ => Holds,
         })
@@ -131,9 +154,7 @@ impl Property for CommitOnQuorum {
                 Some(if copies * 2 > servers {
                     Holds
                 } else {
-                    Violated(format!(
-                        "commits zxid {zxid:#x} when {copies} of {servers} servers have synced it, too few"
-                    ))
+                    Violated(BroadcastViolation::CommitWithoutMajority { zxid, copies, servers }.into())
                 })
             }
             _ => None,
@@ -154,10 +175,10 @@ impl Property for CommitDurable {
         let problem = match *event {
             ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, last_zxid, .. } => {
                 let committed = ensemble.committed();
-                format!("leads with a history up to zxid {last_zxid:#x}, but {committed:#x} is committed")
+                BroadcastViolation::LeaderIncomplete { last_zxid, committed }
             }
             ZooKeeperEvent::ClientRefused { seen, zxid, .. } => {
-                format!("is at zxid {zxid:#x} under the latest leader, but a client has seen {seen:#x}")
+                BroadcastViolation::BehindClient { zxid, seen }
             }
             _ => return None,
         };
@@ -167,6 +188,6 @@ impl Property for CommitDurable {
         if std::mem::replace(&mut self.is_reported, true) {
             return None;
         }
-        Some(Lost(problem))
+        Some(Lost(problem.into()))
     }
 }

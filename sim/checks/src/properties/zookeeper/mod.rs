@@ -21,16 +21,16 @@ pub(crate) use self::sessions::{EphemeralsLegal, ExpiryLegal};
 use state::{Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
 
-/// The result of comparing one event with a property. A problem is described after the name of the server.
+/// The result of comparing one event with a property. A problem's message follows the name of the server.
 pub(crate) enum Comparison {
     Holds,
-    Violated(String),
+    Violated(Problem),
     /// Violated, unless a server has lost its disk and, with it, the epochs and transactions it acknowledged.
-    Inconsistent(String),
+    Inconsistent(Problem),
     /// As `Inconsistent`, and committed transactions are gone.
-    Lost(String),
+    Lost(Problem),
     /// Not compared, for this reason.
     Skipped(&'static str),
 }
@@ -54,20 +54,20 @@ impl<P: Property> Check for EnsembleCheck<P> {
         let (EventData::Node(Observation::ZooKeeper(data)), Some(host)) = (&event.data, event.host) else {
             return;
         };
-        let summary = |problem| format!("{} {problem}", model.name(host));
+        let by_server = |problem| Problem::by(model.name(host), problem);
         match self.0.compare(host, data, model) {
             None => return,
             Some(Comparison::Skipped(reason)) => return findings.skip(1, reason),
             Some(Comparison::Holds) => {}
             Some(Comparison::Violated(problem)) => {
-                findings.report(event, model, None, summary(problem));
+                findings.report(event, model, None, by_server(problem));
             }
             Some(Comparison::Inconsistent(problem)) => {
                 let subject = Subject::Quorum.whole();
-                findings.anomaly(Anomaly::new(AnomalyKind::Incomplete, [subject], summary(problem)));
+                findings.anomaly(Anomaly::new(AnomalyKind::Incomplete, [subject], by_server(problem)));
             }
             Some(Comparison::Lost(problem)) => {
-                let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], summary(problem));
+                let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], by_server(problem));
                 findings.anomaly(
                     lost.at(None, 0..0).reported_under(LogId::metadata().partition).with_record_count(1),
                 );

@@ -6,9 +6,31 @@ use broker::time::{Duration, Instant};
 use broker::zookeeper_client::{SessionId, ZooKeeperEvent, Zxid};
 use plan::HostId;
 use state::Model;
+use thiserror::Error;
 
 use super::Comparison::{self, Holds, Violated};
 use super::Property;
+
+/// The ways in which the checks of this file can be violated.
+#[derive(Debug, Error)]
+enum SessionViolation {
+    #[error("creates {path} for session {session:#x}, which is not open")]
+    EphemeralWithoutSession { path: String, session: SessionId },
+    #[error(
+        "closes session {session:#x} and deletes [{}], expected [{}]",
+        deleted.join(", "),
+        owned.join(", ")
+    )]
+    WrongEphemeralsDeleted { session: SessionId, deleted: Vec<String>, owned: Vec<String> },
+    #[error("expires session {session:#x} without a new timeout since its election")]
+    ExpiredWithoutTimeout { session: SessionId },
+    #[error(
+        "expires session {session:#x} {} ms after a contact, expected {} ms or more",
+        seen.as_millis(),
+        expected.as_millis()
+    )]
+    ExpiredEarly { session: SessionId, seen: Duration, expected: Duration },
+}
 
 /// An ephemeral znode is created only in an open session, and the end of a session deletes exactly the znodes
 /// that it still owns.
@@ -23,12 +45,14 @@ pub(crate) struct EphemeralsLegal {
 
 impl Property for EphemeralsLegal {
     fn compare(&mut self, _host: HostId, event: &ZooKeeperEvent, _model: &Model) -> Option<Comparison> {
+        if let ZooKeeperEvent::Applied { zxid, .. } = event {
+            self.is_new = *zxid > self.committed;
+            self.committed = self.committed.max(*zxid);
+        }
+        if !self.is_new {
+            return None;
+        }
         match event {
-            ZooKeeperEvent::Applied { zxid, .. } => {
-                self.is_new = *zxid > self.committed;
-                self.committed = self.committed.max(*zxid);
-            }
-            _ if !self.is_new => {}
             ZooKeeperEvent::SessionOpened { session, .. } => _ = self.owned.insert(*session, VecSet::new()),
             ZooKeeperEvent::EphemeralChanged { path, owner: None } => {
                 for paths in self.owned.values_mut() {
@@ -38,7 +62,13 @@ impl Property for EphemeralsLegal {
             ZooKeeperEvent::EphemeralChanged { path, owner: Some(session) } => {
                 return Some(match self.owned.get_mut(session).map(|paths| paths.insert(path.to_string())) {
                     Some(_) => Holds,
-                    None => Violated(format!("creates {path} for session {session:#x}, which is not open")),
+                    None => Violated(
+                        SessionViolation::EphemeralWithoutSession {
+                            path: path.to_string(),
+                            session: *session,
+                        }
+                        .into(),
+                    ),
                 });
             }
             ZooKeeperEvent::SessionClosed { session, deleted } => {
@@ -46,11 +76,14 @@ impl Property for EphemeralsLegal {
                 return Some(if owned == deleted.iter().cloned().collect() {
                     Holds
                 } else {
-                    let deleted = deleted.join(", ");
-                    let owned = owned.into_iter().collect::<Vec<_>>().join(", ");
-                    Violated(format!(
-                        "closes session {session:#x} and deletes [{deleted}], expected [{owned}]"
-                    ))
+                    Violated(
+                        SessionViolation::WrongEphemeralsDeleted {
+                            session: *session,
+                            deleted: deleted.to_vec(),
+                            owned: owned.into_iter().collect(),
+                        }
+                        .into(),
+                    )
                 });
             }
             _ => {}
@@ -72,19 +105,16 @@ impl ExpiryLegal {
     fn on_expired(&mut self, host: HostId, session: SessionId, clock: Instant) -> Option<Comparison> {
         let timeout = *self.timeouts.get(&session)?;
         let Some(renewed) = self.renewed.remove(&(host, session)) else {
-            return Some(Violated(format!(
-                "expires session {session:#x} without a new timeout since its election"
-            )));
+            return Some(Violated(SessionViolation::ExpiredWithoutTimeout { session }.into()));
         };
         let due = renewed + timeout;
         Some(if clock >= due {
             Holds
         } else {
-            let seen = (clock - renewed).as_millis();
-            let expected = (due - renewed).as_millis();
-            Violated(format!(
-                "expires session {session:#x} {seen} ms after a contact, expected {expected} ms or more"
-            ))
+            Violated(
+                SessionViolation::ExpiredEarly { session, seen: clock - renewed, expected: due - renewed }
+                    .into(),
+            )
         })
     }
 }
