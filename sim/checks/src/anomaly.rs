@@ -319,7 +319,7 @@ pub enum RecordCount {
 
 /// An observation that is a violation unless a recorded cause explains it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Anomaly {
+pub struct ObservedAnomaly {
     /// The kind of anomaly.
     pub kind: AnomalyKind,
     /// Alternative descriptions of what is affected, such as log offsets or record ids. A cause that covers
@@ -364,14 +364,14 @@ pub struct Anomaly {
     pub application_error: Option<ApplicationError>,
 }
 
-impl Anomaly {
+impl ObservedAnomaly {
     /// Returns an anomaly of one record, detected as it happens.
     pub fn new(
         kind: AnomalyKind,
         scopes: impl IntoIterator<Item = Scope>,
         problem: impl Into<Problem>,
-    ) -> Anomaly {
-        Anomaly {
+    ) -> ObservedAnomaly {
+        ObservedAnomaly {
             kind,
             scopes: scopes.into_iter().collect(),
             problem: problem.into(),
@@ -402,62 +402,62 @@ impl Anomaly {
     }
 
     /// Sets what an application has done wrong.
-    pub fn caused_by(self, error: ApplicationError) -> Anomaly {
-        Anomaly { application_error: Some(error), ..self }
+    pub fn caused_by(self, error: ApplicationError) -> ObservedAnomaly {
+        ObservedAnomaly { application_error: Some(error), ..self }
     }
 
     /// Sets the log and the offsets concerned.
-    pub fn at(self, log: impl Into<Option<usize>>, offsets: Range<Offset>) -> Anomaly {
-        Anomaly { log: log.into(), offsets: Some(offsets), ..self }
+    pub fn at(self, log: impl Into<Option<usize>>, offsets: Range<Offset>) -> ObservedAnomaly {
+        ObservedAnomaly { log: log.into(), offsets: Some(offsets), ..self }
     }
 
     /// Sets the consumer group concerned.
-    pub fn in_group(self, group: &str) -> Anomaly {
-        Anomaly { group: Some(group.to_owned()), ..self }
+    pub fn in_group(self, group: &str) -> ObservedAnomaly {
+        ObservedAnomaly { group: Some(group.to_owned()), ..self }
     }
 
     /// Sets the consumer group whose stored offset is wrong.
-    pub fn in_offsets_of(self, group: &str) -> Anomaly {
-        Anomaly { is_about_stored_offset: true, ..self.in_group(group) }
+    pub fn in_offsets_of(self, group: &str) -> ObservedAnomaly {
+        ObservedAnomaly { is_about_stored_offset: true, ..self.in_group(group) }
     }
 
     /// Sets the log concerned.
-    pub fn in_log(self, log: impl Into<Option<usize>>) -> Anomaly {
-        Anomaly { log: log.into(), ..self }
+    pub fn in_log(self, log: impl Into<Option<usize>>) -> ObservedAnomaly {
+        ObservedAnomaly { log: log.into(), ..self }
     }
 
     /// Sets the partition under which the anomaly is listed.
-    pub fn reported_under(self, reported_partition: TopicPartition) -> Anomaly {
-        Anomaly { reported_partition: Some(reported_partition), ..self }
+    pub fn reported_under(self, reported_partition: TopicPartition) -> ObservedAnomaly {
+        ObservedAnomaly { reported_partition: Some(reported_partition), ..self }
     }
 
     /// Sets the number of records concerned.
-    pub fn with_record_count(self, records: u64) -> Anomaly {
-        Anomaly { record_count: RecordCount::Fixed(records), ..self }
+    pub fn with_record_count(self, records: u64) -> ObservedAnomaly {
+        ObservedAnomaly { record_count: RecordCount::Fixed(records), ..self }
     }
 
     /// Counts the records in the anomaly's offsets that a reader with this isolation level receives.
-    pub fn counting_readable(self, is_read_committed: bool) -> Anomaly {
-        Anomaly { record_count: RecordCount::Readable { is_read_committed }, ..self }
+    pub fn counting_readable(self, is_read_committed: bool) -> ObservedAnomaly {
+        ObservedAnomaly { record_count: RecordCount::Readable { is_read_committed }, ..self }
     }
 
     /// Sets the trace event number of the earlier of the two observations that contradict each other.
-    pub fn since(self, event: u64) -> Anomaly {
-        Anomaly { since: Some(event), ..self }
+    pub fn since(self, event: u64) -> ObservedAnomaly {
+        ObservedAnomaly { since: Some(event), ..self }
     }
 
     /// Sets the client that made the earlier of the two observations that contradict each other.
-    pub fn seen_by(self, observer: impl Into<Option<Observer>>) -> Anomaly {
-        Anomaly { observer: observer.into(), ..self }
+    pub fn seen_by(self, observer: impl Into<Option<Observer>>) -> ObservedAnomaly {
+        ObservedAnomaly { observer: observer.into(), ..self }
     }
 
     /// Sets the event at which the anomaly happened.
-    pub fn occurred_at(self, event: u64) -> Anomaly {
-        Anomaly { occurred_at: Some(event), ..self }
+    pub fn occurred_at(self, event: u64) -> ObservedAnomaly {
+        ObservedAnomaly { occurred_at: Some(event), ..self }
     }
 
     /// Adds events to the anomaly's explanation.
-    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = ContributingEvent>) -> Anomaly {
+    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = ContributingEvent>) -> ObservedAnomaly {
         self.evidence.extend(evidence);
         self
     }
@@ -469,12 +469,12 @@ impl Anomaly {
         log: usize,
         offsets: Range<Offset>,
         problem: impl Into<Problem>,
-    ) -> Anomaly {
-        Anomaly::new(kind, [subject(log).over(offsets.clone())], problem).at(log, offsets)
+    ) -> ObservedAnomaly {
+        ObservedAnomaly::new(kind, [subject(log).over(offsets.clone())], problem).at(log, offsets)
     }
 
     /// Reports the anomaly under a whole topic.
-    pub fn in_topic(self, topic: &str) -> Anomaly {
+    pub fn in_topic(self, topic: &str) -> ObservedAnomaly {
         self.reported_under(TopicPartition::new(topic, crate::WHOLE_TOPIC))
     }
 }

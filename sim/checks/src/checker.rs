@@ -9,7 +9,7 @@ use plan::trace::{EventData, TraceEvent};
 use reports::model::WITHIN_LIMITS;
 use state::{CheckerConfig, EndOfRun, EventView, Model, ModelStep};
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::causes::{Causes, Observed};
 use crate::measure::{Meter, MeterObserver};
 use crate::tolerated::ExplainedAnomalies;
@@ -303,8 +303,11 @@ impl Checker {
         self.model.close_ledger(end);
         self.causes.finish(end, &self.model);
         let last = end.as_event();
-        let no_quorum =
-            Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], ClusterViolation::NoController);
+        let no_quorum = ObservedAnomaly::new(
+            AnomalyKind::Unresolved,
+            [Subject::Quorum.whole()],
+            ClusterViolation::NoController,
+        );
         // Where a setting keeps the quorum from forming there is no cluster to check.
         let has_cluster = self.model.has_had_controller()
             || !self.causes.labels().explain(&no_quorum, end.event).unexplained.is_empty();

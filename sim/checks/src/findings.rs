@@ -12,7 +12,7 @@ use reports::render::counted;
 use scenarios::model::Level;
 use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
 
-use crate::anomaly::Anomaly;
+use crate::anomaly::ObservedAnomaly;
 use crate::causes::metadata_lost::ReplacedDisks;
 use crate::{Cause, Problem};
 
@@ -198,7 +198,7 @@ pub struct Findings {
     /// Why the check cannot say that its property held, if it cannot.
     pub not_checked: Option<&'static str>,
     /// Anomalies that were reported during the current event.
-    pub(crate) anomalies: Vec<Anomaly>,
+    pub(crate) anomalies: Vec<ObservedAnomaly>,
 }
 
 impl Findings {
@@ -225,7 +225,7 @@ impl Findings {
     }
 
     /// Reports something that a cause may explain.
-    pub(crate) fn anomaly(&mut self, anomaly: Anomaly) {
+    pub(crate) fn anomaly(&mut self, anomaly: ObservedAnomaly) {
         self.anomalies.push(anomaly);
     }
 

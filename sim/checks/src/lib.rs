@@ -17,7 +17,7 @@
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
 //! | `findings.rs` | [`Findings`], [`Violation`], [`ExplainedAnomaly`], [`Finding`]: the results of a check |
 //! | `problem.rs` | [`Problem`]: what is wrong, as a variant of the enum of a check |
-//! | `anomaly.rs` | [`anomaly::Anomaly`]: what a check reports when some behaviour of Kafka might explain it |
+//! | `anomaly.rs` | [`anomaly::ObservedAnomaly`]: what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations, or into harm with a cause |
 //! | `measure/` | [`Measurements`]: availability, and the progress of readers |

@@ -9,7 +9,7 @@ use reports::model::{Anomaly as Harm, CauseKind, EffectKind};
 use state::ranges::RangeSet;
 use state::{ContributingEvent, EvidenceStep, Model};
 
-use crate::anomaly::{Anomaly, AnomalyKind, RecordCount};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount};
 use crate::causes::mirror::MirrorCause;
 use crate::causes::unknown::{Stalled, Unknown};
 use crate::causes::{Cause, ExplainedPart, Labels};
@@ -43,7 +43,7 @@ impl LabeledPart {
     }
 
     /// Returns the label of an anomaly whose cause its check has observed.
-    fn observed(cause: &Cause, anomaly: &Anomaly) -> LabeledPart {
+    fn observed(cause: &Cause, anomaly: &ObservedAnomaly) -> LabeledPart {
         let harm = cause.entry(anomaly.kind).and_then(|(_, harm)| *harm);
         LabeledPart {
             cause: cause.clone(),
@@ -55,7 +55,7 @@ impl LabeledPart {
     }
 
     /// Returns the label of an anomaly without a recorded cause; `None` if its kind does not harm records.
-    fn unknown(anomaly: &Anomaly, event: &TraceEvent, model: &Model) -> Option<LabeledPart> {
+    fn unknown(anomaly: &ObservedAnomaly, event: &TraceEvent, model: &Model) -> Option<LabeledPart> {
         let stalled =
             anomaly.is_stall().then(|| anomaly.group.clone().map_or(Stalled::Client, Stalled::Group));
         let cause =
@@ -115,7 +115,7 @@ impl ExplainedAnomalies {
     /// other part.
     fn add_explained(
         &mut self,
-        anomaly: &Anomaly,
+        anomaly: &ObservedAnomaly,
         event: &TraceEvent,
         model: &Model,
         labels: &Labels,
@@ -154,7 +154,7 @@ impl ExplainedAnomalies {
 
     fn add(
         &mut self,
-        anomaly: &Anomaly,
+        anomaly: &ObservedAnomaly,
         LabeledPart { cause, harm, reason, mut responsible, suspends_invariants }: LabeledPart,
         records: u64,
         offsets: Option<&Range<i64>>,
@@ -243,7 +243,7 @@ impl ExplainedAnomalies {
 
 /// Returns what has happened to records that count as lost although no log has lost them, or as failed although they
 /// may have been written.
-fn exact_effect(anomaly: &Anomaly, harm: Harm, cause: &Cause) -> Option<EffectKind> {
+fn exact_effect(anomaly: &ObservedAnomaly, harm: Harm, cause: &Cause) -> Option<EffectKind> {
     use AnomalyKind::*;
     if let Cause::Application(error) = cause
         && let Some(effect) = error.effect()
@@ -321,7 +321,7 @@ fn remove_uncopied(findings: &mut [Finding]) {
 
 /// Returns the violation for these offsets of an anomaly.
 fn violation(
-    anomaly: &Anomaly,
+    anomaly: &ObservedAnomaly,
     offsets: Option<&Range<i64>>,
     event: &TraceEvent,
     model: &Model,
@@ -343,7 +343,7 @@ fn violation(
     violation
 }
 
-impl Anomaly {
+impl ObservedAnomaly {
     /// Returns the number of records of an anomaly that is explained either as a whole or not at all.
     fn fixed_count(&self) -> Option<u64> {
         match self.record_count {

@@ -7,7 +7,7 @@ use plan::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
 use state::ContributingEvent;
 
-use crate::anomaly::{Anomaly, Observer, Scope, Subject};
+use crate::anomaly::{ObservedAnomaly, Observer, Scope, Subject};
 use crate::causes::Cause;
 use crate::causes::behaviour::NO_PROGRESS;
 
@@ -36,7 +36,7 @@ pub struct Label {
     pub consequence: Option<Consequence>,
     /// The offsets, records or clients whose anomalies this occurrence of the cause can explain.
     pub scope: Scope,
-    /// Whether it labels only [stalls](Anomaly::is_stall), whatever else its cause can do.
+    /// Whether it labels only [stalls](ObservedAnomaly::is_stall), whatever else its cause can do.
     pub is_stall: bool,
     /// The number of the trace event from which the cause applies.
     pub opened: u64,
@@ -90,7 +90,7 @@ impl Label {
         Label { consequence: Some(consequence), ..self.derive(scope) }
     }
 
-    /// Makes this the label of [stalls](Anomaly::is_stall) in its scope.
+    /// Makes this the label of [stalls](ObservedAnomaly::is_stall) in its scope.
     pub fn stalling(self) -> Label {
         Label { is_stall: true, ..self }
     }
@@ -243,7 +243,7 @@ impl Labels {
     /// A label explains a part if its cause can produce the anomaly's kind, its scope covers that
     /// part, it had opened when the anomaly happened, and it had not closed before the anomaly's earlier
     /// observation. The oldest label wins.
-    pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
+    pub fn explain(&self, anomaly: &ObservedAnomaly, now: u64) -> Explanation<'_> {
         let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
         let happened = anomaly.occurred_at.unwrap_or(now);
         let since = anomaly.since.unwrap_or(happened);

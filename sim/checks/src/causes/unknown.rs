@@ -11,7 +11,7 @@ use crate::anomaly::AnomalyKind::*;
 pub struct Unknown {
     /// Whether clients that kafkasim does not simulate took part in the run.
     pub has_external_clients: bool,
-    /// The client or group that has left the work undone, if the harm is a [stall](crate::anomaly::Anomaly::is_stall).
+    /// The client or group that has left the work undone, if the harm is a [stall](crate::anomaly::ObservedAnomaly::is_stall).
     pub stalled: Option<Stalled>,
 }
 

@@ -12,7 +12,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{EndOfRun, LogModel, Model, ModelStep, Replica, agreeing, upload_settings};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the checks of this file can be violated.
@@ -81,10 +81,15 @@ fn change<'a>(
     Some((&tiered.change, Place { index, log, host, replica: log.replica(host)? }))
 }
 
-fn anomaly(kind: AnomalyKind, log: usize, offsets: Range<Offset>, problem: TieredViolation) -> Anomaly {
+fn anomaly(
+    kind: AnomalyKind,
+    log: usize,
+    offsets: Range<Offset>,
+    problem: TieredViolation,
+) -> ObservedAnomaly {
     let records = (offsets.end - offsets.start).unsigned_abs();
-    let anomaly = Anomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], problem);
-    Anomaly { is_passed: true, ..anomaly.at(log, offsets).with_record_count(records) }
+    let anomaly = ObservedAnomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], problem);
+    ObservedAnomaly { is_passed: true, ..anomaly.at(log, offsets).with_record_count(records) }
 }
 
 impl Place<'_> {

@@ -8,7 +8,7 @@ use state::dense_map::DenseMap;
 use state::{LogModel, Model, ModelStep, PartitionKey, SUMMARISED};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -87,8 +87,11 @@ impl Check for OffsetsConsistent {
             } else {
                 None
             };
-            let anomaly =
-                Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), problem);
+            let anomaly = ObservedAnomaly::new(
+                AnomalyKind::Conflict,
+                branch.into_iter().chain(false_duplicate),
+                problem,
+            );
             findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
         }
     }

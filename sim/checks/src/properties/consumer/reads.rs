@@ -14,7 +14,7 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogModel, Model, ModelStep, PartitionKey};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
@@ -102,7 +102,7 @@ fn report_skipped(
         .into_iter()
         .filter(|scope| scope.subject != Subject::Log(log));
     findings.anomaly(
-        Anomaly::new(AnomalyKind::Skipped, scopes, problem)
+        ObservedAnomaly::new(AnomalyKind::Skipped, scopes, problem)
             .at(log, first..end)
             .counting_readable(is_read_committed)
             .since(since)
@@ -190,7 +190,7 @@ impl ReadsMonotonic {
             let problem =
                 ReadViolation::ResetInRange { partition: partition.clone(), offset, position: next };
             let scopes = [Subject::Branch(index).at(next - 1), Subject::Remote(index).at(next)];
-            let anomaly = Anomaly::new(AnomalyKind::Rewind, scopes, problem);
+            let anomaly = ObservedAnomaly::new(AnomalyKind::Rewind, scopes, problem);
             findings
                 .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
         }
@@ -317,7 +317,7 @@ impl HighWatermarkVisible {
         log: usize,
         end: Offset,
         model: &Model,
-    ) -> Option<Anomaly> {
+    ) -> Option<ObservedAnomaly> {
         let LogModel { id, max_high_watermark, .. } = model.log(log);
         // ListOffsets identifies a topic by name, so a broker with stale metadata returns the end of the
         // deleted topic.
@@ -352,7 +352,7 @@ impl HighWatermarkVisible {
         log: usize,
         end: Offset,
         model: &Model,
-    ) -> Option<Anomaly> {
+    ) -> Option<ObservedAnomaly> {
         let partition = &model.log(log).id.partition;
         let view = self.seen(host, partition, model);
         let position = view.position.replace(end);
@@ -403,12 +403,12 @@ fn check_end_is_committed(
 
 /// Returns the anomaly of a client that learns that `offsets` do not exist, after it saw every offset below
 /// `seen`.
-fn rewind(host: HostId, log: usize, offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
+fn rewind(host: HostId, log: usize, offsets: Range<Offset>, seen: Offset, model: &Model) -> ObservedAnomaly {
     let name = model.name(host);
     let partition = &model.log(log).id.partition;
     let end = offsets.start;
     let problem = ReadViolation::EndOffsetDecreased { host: name, end, partition: partition.clone(), seen };
-    Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], problem)
+    ObservedAnomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], problem)
         .at(log, end..seen)
         .seen_by(Observer::Consumer(host))
 }

@@ -11,7 +11,7 @@ use state::ranges::RangeSet;
 use state::{CheckerConfig, EndOfRun, HashChain, LogModel, Model, ModelStep, PartitionKey};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -161,7 +161,7 @@ impl TruncationNoticed {
         first: Offset,
         index: usize,
         model: &Model,
-    ) -> Anomaly {
+    ) -> ObservedAnomaly {
         let log = model.log(index);
         let name = model.name(host);
         let next = position.next;
@@ -173,10 +173,10 @@ impl TruncationNoticed {
                 let unread = fork.offsets.start..next;
                 let records = log.committed.count_data_records(unread.start, next);
                 let anomaly =
-                    Anomaly::of_offsets(AnomalyKind::Unread, Subject::Branch, index, unread, problem);
+                    ObservedAnomaly::of_offsets(AnomalyKind::Unread, Subject::Branch, index, unread, problem);
                 anomaly.with_record_count(records).since(0)
             }
-            _ => Anomaly::new(AnomalyKind::Unread, [], problem).at(index, next..first + 1),
+            _ => ObservedAnomaly::new(AnomalyKind::Unread, [], problem).at(index, next..first + 1),
         }
     }
 }
@@ -269,8 +269,11 @@ impl Check for TruncationNoticed {
                         offset,
                         partition: partition.clone(),
                     };
-                    let anomaly =
-                        Anomaly::new(AnomalyKind::Unread, [Subject::Client(*member).whole()], problem);
+                    let anomaly = ObservedAnomaly::new(
+                        AnomalyKind::Unread,
+                        [Subject::Client(*member).whole()],
+                        problem,
+                    );
                     findings.anomaly(anomaly.in_group(group).at(index, offset..offset + 1));
                 }
             }

@@ -11,7 +11,7 @@ use scenarios::model::OutputGuarantee;
 use state::{ComparedInput, ComparedTopics, ContributingEvent, EndOfRun, InputRecord, Model};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, ApplicationError};
+use crate::anomaly::{AnomalyKind, ApplicationError, ObservedAnomaly};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -177,7 +177,7 @@ impl Collector<'_> {
 }
 
 impl Harmed {
-    fn into_anomaly(self, end: &EndOfRun, model: &Model) -> Anomaly {
+    fn into_anomaly(self, end: &EndOfRun, model: &Model) -> ObservedAnomaly {
         use ApplicationError::*;
         let kind = match self.error {
             MissingOutput | EmptyOutput => AnomalyKind::OutputNotProduced,
@@ -191,7 +191,8 @@ impl Harmed {
         let firings = model.firings.0.iter().filter(|firing| faults.contains(&firing.id));
         let mut evidence: Vec<ContributingEvent> = firings.map(|firing| firing.start.clone()).collect();
         evidence.push(ContributingEvent::at(end.event, first.start, problem.to_string()));
-        let mut anomaly = Anomaly::new(kind, [], problem).in_topic(&self.topic).with_evidence(evidence);
+        let mut anomaly =
+            ObservedAnomaly::new(kind, [], problem).in_topic(&self.topic).with_evidence(evidence);
         anomaly.detail = self.faults(model);
         anomaly.with_record_count(self.periods.len() as u64).caused_by(self.error)
     }

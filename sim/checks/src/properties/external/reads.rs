@@ -10,7 +10,7 @@ use state::{EndOfRun, EvidenceStep, GroupProgress, LogModel, Model};
 use thiserror::Error;
 
 use super::describe;
-use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Scope, Subject};
 use crate::{Findings, Violation};
 
 /// The ways in which the checks of this file can be violated.
@@ -54,7 +54,7 @@ pub fn gaps_in_responses(_: &EndOfRun, model: &Model, findings: &mut Findings) {
                     partition: model.log(log).id.partition.clone(),
                     offsets: from..to,
                 };
-                let anomaly = Anomaly::new(
+                let anomaly = ObservedAnomaly::new(
                     AnomalyKind::Skipped,
                     Scope::of_unread(log, from..to, is_read_committed),
                     problem,
@@ -97,7 +97,7 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
             } else {
                 vec![Subject::Client(reads.host).whole()]
             };
-            let anomaly = Anomaly::new(AnomalyKind::AbortedRead, scopes, problem).at(log, from..to);
+            let anomaly = ObservedAnomaly::new(AnomalyKind::AbortedRead, scopes, problem).at(log, from..to);
             findings.anomaly(anomaly.with_record_count((to - from) as u64).since(0));
         }
     }
@@ -204,8 +204,11 @@ impl GroupInLog<'_> {
                 partition: self.model.log(self.log).id.partition.clone(),
                 offsets: offsets.clone(),
             };
-            let anomaly = Anomaly::new(kind, scopes, problem);
-            Anomaly { is_passed: true, ..anomaly.at(self.log, offsets.clone()).in_group(self.id).since(0) }
+            let anomaly = ObservedAnomaly::new(kind, scopes, problem);
+            ObservedAnomaly {
+                is_passed: true,
+                ..anomaly.at(self.log, offsets.clone()).in_group(self.id).since(0)
+            }
         };
         if !deleted.is_empty() {
             findings.anomaly(

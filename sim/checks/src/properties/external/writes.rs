@@ -12,7 +12,7 @@ use state::{Affected, ContributingEvent, EndOfRun, Model, UnwrittenSends};
 use thiserror::Error;
 
 use super::describe;
-use crate::anomaly::{Anomaly, AnomalyKind, ApplicationError, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ApplicationError, ObservedAnomaly, Scope, Subject};
 use crate::{Findings, Violation};
 
 /// The ways in which the checks of this file can be violated.
@@ -82,17 +82,17 @@ fn origin(is_by_client: bool) -> &'static str {
 }
 
 /// Returns an anomaly of records whose cause, if there is one, lies with their producer.
-fn anomaly(kind: AnomalyKind, affected: &Affected, problem: ExternalWriteViolation) -> Anomaly {
+fn anomaly(kind: AnomalyKind, affected: &Affected, problem: ExternalWriteViolation) -> ObservedAnomaly {
     let producer = &affected.producer;
     let offsets = affected.offsets();
     let scope = Subject::Records(Some(producer.partition.clone())).over(producer.values(&affected.records));
-    let anomaly = Anomaly::new(kind, [scope], problem).reported_under(producer.partition.clone());
+    let anomaly = ObservedAnomaly::new(kind, [scope], problem).reported_under(producer.partition.clone());
     let log = affected.location.map(|(log, _)| log);
-    Anomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
+    ObservedAnomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
 }
 
 /// Returns an anomaly of the entry of `ReportedSends::unwritten` at this index.
-fn of_reports(kind: AnomalyKind, index: usize, sends: &UnwrittenSends) -> Anomaly {
+fn of_reports(kind: AnomalyKind, index: usize, sends: &UnwrittenSends) -> ObservedAnomaly {
     let producer = &sends.first.producer;
     let topic = &sends.first.topic;
     let problem = match kind {
@@ -118,7 +118,7 @@ fn of_reports(kind: AnomalyKind, index: usize, sends: &UnwrittenSends) -> Anomal
         sends.seen.1,
         format!("{producer} reports the first {result} record"),
     );
-    let anomaly = Anomaly::new(kind, [Scope::of_reported_sends(topic, index)], problem);
+    let anomaly = ObservedAnomaly::new(kind, [Scope::of_reported_sends(topic, index)], problem);
     anomaly.in_topic(topic).with_record_count(sends.count).with_evidence([first])
 }
 

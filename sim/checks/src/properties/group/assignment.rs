@@ -18,7 +18,7 @@ use thiserror::Error;
 
 use super::Epochs;
 use super::restarts::GroupRestarts;
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the checks of this file can be violated.
@@ -265,9 +265,17 @@ impl Check for GroupOwners {
 
 /// Returns the anomaly of a group whose coordinator contradicts the membership that was reported at an
 /// earlier event.
-pub(super) fn membership_rewind(group: &Arc<str>, reported: u64, problem: impl Into<Problem>) -> Anomaly {
-    Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], problem)
-        .in_group(group)
+pub(super) fn membership_rewind(
+    group: &Arc<str>,
+    reported: u64,
+    problem: impl Into<Problem>,
+) -> ObservedAnomaly {
+    ObservedAnomaly::new(
+        AnomalyKind::Rewind,
+        [Subject::Membership(group.clone()).at(reported as i64)],
+        problem,
+    )
+    .in_group(group)
 }
 
 /// Checks that the group epoch of a consumer group never decreases, nor the epoch of a member while it stays

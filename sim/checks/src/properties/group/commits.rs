@@ -15,7 +15,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{Commit, GroupPartition, LogModel, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest, WHOLE_TOPIC};
 
 /// The ways in which the checks of this file can be violated.
@@ -53,7 +53,7 @@ fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &m
         let problem =
             CommitViolation::NotStored { group: key.0.to_string(), partition: key.1.clone(), offset };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::OffsetMissing, [], problem)
+            ObservedAnomaly::new(AnomalyKind::OffsetMissing, [], problem)
                 .in_offsets_of(&key.0)
                 .in_log(model.log_of(&key.1)),
         );
@@ -72,7 +72,7 @@ fn check_fetched(
     let (group, partition) = key;
     let commits = model.commits(key);
     let report = |kind, scopes: Vec<Scope>, problem: CommitViolation| {
-        Anomaly::new(kind, scopes, problem).in_offsets_of(group).in_log(model.log_of(partition))
+        ObservedAnomaly::new(kind, scopes, problem).in_offsets_of(group).in_log(model.log_of(partition))
     };
     let mut later = commits;
     if let Some(offset) = offset {
@@ -114,13 +114,13 @@ fn check_fetched(
         report(kind, scopes.collect(), problem)
     };
     let reported_partition = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
-    findings.anomaly(Anomaly {
+    findings.anomaly(ObservedAnomaly {
         offsets: Some(offset.unwrap_or(0)..last.offset),
         ..anomaly(last).reported_under(reported_partition)
     });
     // A loss of the newest commits does not explain that older ones are missing too.
     if let Some(oldest) = missing.next() {
-        findings.anomaly(Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
+        findings.anomaly(ObservedAnomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
     }
 }
 
@@ -231,8 +231,9 @@ impl Check for CommitsBehindReads {
                 }
                 _ => Vec::new(),
             };
-            findings
-                .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, problem).in_group(group).in_log(log));
+            findings.anomaly(
+                ObservedAnomaly::new(AnomalyKind::Conflict, scopes, problem).in_group(group).in_log(log),
+            );
         }
     }
 }

@@ -9,7 +9,7 @@ use state::ledger::{LedgerReader, ReaderProgress};
 use state::{EndOfRun, LogModel, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -90,11 +90,12 @@ impl GroupReadsAll {
                 }
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
-            let anomaly =
-                Anomaly::new(AnomalyKind::Unread, scopes, problem).in_group(group).at(log, first..gap.end);
+            let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, scopes, problem)
+                .in_group(group)
+                .at(log, first..gap.end);
             // A member may still be retrying records that an automatic commit has passed.
             let is_passed = jump.is_some() || first < read.advanced_to && !spec.auto_commits;
-            let anomaly = Anomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
+            let anomaly = ObservedAnomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
             findings.anomaly(with_skip_event(anomaly, jump, state));
         }
     }
@@ -108,7 +109,12 @@ fn needs_every_record(group: &str, topic: &str, model: &Model) -> bool {
 }
 
 /// Returns the anomaly of the records in a gap that the log cleaner has removed, if there are any.
-fn compacted_before_read(group: &str, log: usize, gap: Range<Offset>, model: &Model) -> Option<Anomaly> {
+fn compacted_before_read(
+    group: &str,
+    log: usize,
+    gap: Range<Offset>,
+    model: &Model,
+) -> Option<ObservedAnomaly> {
     let state = model.log(log);
     let is_read_committed = model.config().groups[group].is_read_committed;
     let written = state.written_between(gap.start, gap.end, is_read_committed);
@@ -122,13 +128,13 @@ fn compacted_before_read(group: &str, log: usize, gap: Range<Offset>, model: &Mo
         partition: state.id.partition.clone(),
     };
     let offsets = gap.start..gap.end.min(state.compacted.end);
-    let anomaly = Anomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, problem);
-    Some(Anomaly { is_passed: true, ..anomaly.in_group(group).with_record_count(removed) })
+    let anomaly = ObservedAnomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, problem);
+    Some(ObservedAnomaly { is_passed: true, ..anomaly.in_group(group).with_record_count(removed) })
 }
 
 /// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains
 /// it.
-fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
+fn with_skip_event(anomaly: ObservedAnomaly, jump: Option<u64>, log: &LogModel) -> ObservedAnomaly {
     let Some(event) = jump else { return anomaly.since(0) };
     // A later fork or a lost marker can make an offset readable after the group has passed it.
     let is_same_branch = log.forks.is_empty() || log.takeover.event < event;

@@ -18,7 +18,7 @@ use state::{HashChain, LogModel, Model, ModelStep, PartitionStep, candidates};
 use thiserror::Error;
 
 use super::is_candidate;
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
@@ -218,8 +218,12 @@ impl CandidatesComplete {
             to,
         };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::Incomplete, [Subject::Replica(index, host).over(from..to)], problem)
-                .at(index, from..to),
+            ObservedAnomaly::new(
+                AnomalyKind::Incomplete,
+                [Subject::Replica(index, host).over(from..to)],
+                problem,
+            )
+            .at(index, from..to),
         );
     }
 
@@ -293,7 +297,7 @@ impl Check for LeaderComplete {
         };
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(index).over(from..to) };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::Lost, [scope], problem)
+            ObservedAnomaly::new(AnomalyKind::Lost, [scope], problem)
                 .at(index, from..to)
                 .with_record_count((to - from) as u64),
         );

@@ -8,7 +8,7 @@ use state::{Model, ModelStep, PartitionStep, effective_min_isr};
 use thiserror::Error;
 
 use super::is_candidate;
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the check of this file can be violated.
@@ -284,7 +284,7 @@ impl Check for IsrLegal {
         if current.has_no_eligible_leader(true) {
             let problem = IsrViolation::NoEligibleLeader { log: log.id.clone() };
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], problem)
+                ObservedAnomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], problem)
                     .in_log(change.log),
             );
         }

@@ -15,7 +15,7 @@ use state::{CheckerConfig, EndOfRun, Model, ModelStep, SettleEnd};
 use thiserror::Error;
 
 use super::partitions;
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Measurements};
 
 /// The ways in which the checks of this file can be violated.
@@ -80,7 +80,9 @@ impl Check for GroupsConverge {
                     };
                     let scope = Subject::Group(id.as_str().into()).whole();
                     findings.anomaly(
-                        Anomaly::new(AnomalyKind::Stalled, [scope], problem).in_group(id).in_log(index),
+                        ObservedAnomaly::new(AnomalyKind::Stalled, [scope], problem)
+                            .in_group(id)
+                            .in_log(index),
                     );
                 }
             }
@@ -120,7 +122,9 @@ impl Check for WritesResolve {
             let is_member = model.config().group_of(producer.host).is_some();
             let kind = if is_member { AnomalyKind::Stalled } else { AnomalyKind::Unresolved };
             findings.anomaly(
-                Anomaly::new(kind, scopes, problem).in_topic(&producer.topic).with_record_count(records),
+                ObservedAnomaly::new(kind, scopes, problem)
+                    .in_topic(&producer.topic)
+                    .with_record_count(records),
             );
         }
     }
@@ -160,7 +164,7 @@ impl Check for ReadersProgress {
                 continue;
             }
             for stall in reader.stalls.iter().filter(|stall| stall.duration_us() > limit) {
-                findings.anomaly(Anomaly::new(
+                findings.anomaly(ObservedAnomaly::new(
                     AnomalyKind::Stalled,
                     [],
                     ClientViolation::ReaderStalled {

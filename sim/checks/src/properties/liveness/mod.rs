@@ -29,7 +29,7 @@ use broker::time::{Duration, Instant};
 use plan::HostId;
 use state::{ContributingEvent, EndOfRun, LogModel, Model};
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Findings, Problem};
 
 /// The grace period at the end of a run. Anything younger is still in progress, because elections,
@@ -92,7 +92,9 @@ impl Conditions<'_> {
             let begins = ContributingEvent::at(end.event, started, "the settle phase begins".to_owned());
             let scope = log.map(|log| Subject::Isr(log).whole());
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Stalled, scope, problem).in_log(log).with_evidence([begins]),
+                ObservedAnomaly::new(AnomalyKind::Stalled, scope, problem)
+                    .in_log(log)
+                    .with_evidence([begins]),
             );
         }
     }

@@ -9,7 +9,7 @@ use state::{ConsumerSpec, EndOfRun, LogModel, Model};
 use thiserror::Error;
 
 use super::partitions;
-use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Subject};
 use crate::{Check, Findings, Interest, WHOLE_TOPIC};
 
 /// The ways in which the check of this file can be violated.
@@ -50,7 +50,7 @@ fn check_consumer(consumer: &ConsumerSpec, model: &Model, findings: &mut Finding
         for (from, to) in read.done.gaps(first.start.max(log.start), position) {
             let subjects = [Subject::Reads(index, ReaderClass::Consumer(host))];
             if let Some(anomaly) = unread(consumer, index, from..to, &subjects, model) {
-                findings.anomaly(Anomaly { is_passed: true, ..anomaly });
+                findings.anomaly(ObservedAnomaly { is_passed: true, ..anomaly });
             }
         }
     }
@@ -76,7 +76,7 @@ fn unread(
     offsets: Range<Offset>,
     subjects: &[Subject],
     model: &Model,
-) -> Option<Anomaly> {
+) -> Option<ObservedAnomaly> {
     let first = model.log(log).first_readable(offsets.start, offsets.end, consumer.is_read_committed)?;
     let problem = LivenessViolation::Unread {
         host: model.name(consumer.host),
@@ -85,7 +85,7 @@ fn unread(
         end: offsets.end,
     };
     let scopes = subjects.iter().map(|subject| subject.clone().over(first..offsets.end));
-    let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, problem).at(log, first..offsets.end);
+    let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, scopes, problem).at(log, first..offsets.end);
     Some(anomaly.counting_readable(consumer.is_read_committed))
 }
 
@@ -104,7 +104,7 @@ fn report_unavailable(model: &Model, findings: &mut Findings) {
     let mut report = |subject: Subject, location: TopicPartition| {
         let problem = LivenessViolation::Unavailable { subject: location.topic.to_string() };
         findings.anomaly(
-            Anomaly::new(AnomalyKind::Unavailable, [subject.at(Offset::MAX - 1)], problem)
+            ObservedAnomaly::new(AnomalyKind::Unavailable, [subject.at(Offset::MAX - 1)], problem)
                 .reported_under(location),
         );
     };
@@ -154,7 +154,7 @@ impl Check for Liveness {
             }
         }
         for stuck in &end.unsettled {
-            findings.anomaly(Anomaly::new(
+            findings.anomaly(ObservedAnomaly::new(
                 AnomalyKind::Stalled,
                 [],
                 LivenessViolation::Unsettled { pending: stuck.clone() },

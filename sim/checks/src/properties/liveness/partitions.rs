@@ -16,7 +16,7 @@ use state::{EndOfRun, HashChain, LogModel, Model, ModelStep, node_ids};
 use thiserror::Error;
 
 use super::{Conditions, Unmet, partitions, running_host, running_nodes};
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
@@ -252,7 +252,7 @@ impl Check for IsrFull {
             let records = (offsets.end - offsets.start).unsigned_abs();
             findings.count_comparison(1);
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Lagging, [scope], problem)
+                ObservedAnomaly::new(AnomalyKind::Lagging, [scope], problem)
                     .at(follower.log, offsets)
                     .with_record_count(records),
             );
@@ -270,7 +270,7 @@ impl Check for IsrFull {
             {
                 let problem = ConvergenceViolation::NoEligibleLeader { log: log.id.clone(), records };
                 conditions.findings.anomaly(
-                    Anomaly::new(AnomalyKind::Lost, scopes, problem)
+                    ObservedAnomaly::new(AnomalyKind::Lost, scopes, problem)
                         .at(index, first..last)
                         .with_record_count(records),
                 );

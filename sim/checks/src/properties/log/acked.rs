@@ -13,7 +13,7 @@ use state::ledger::{Absence, AckedBatch, Departure, UnplacedRecords};
 use state::{ContributingEvent, EndOfRun, LogModel, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
@@ -134,7 +134,8 @@ pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Fi
                     ContributingEvent::at(event, at, format!("records for {partition} are {how}"))
                 });
                 let problem = AckViolation::Absent { partition, count, acks, at };
-                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], problem);
+                let anomaly =
+                    ObservedAnomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], problem);
                 findings.anomaly(
                     anomaly.in_log(log).since(event).with_record_count(count).with_evidence([first.clone()]),
                 );
@@ -161,16 +162,22 @@ fn was_read(log: usize, to: Offset, model: &Model) -> bool {
 }
 
 /// Returns the anomaly for batches that were deleted with their topic, or from the start of their log.
-fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> Anomaly {
+fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> ObservedAnomaly {
     let (from, to, records) = extent(batches);
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let problem = AckViolation::Deleted { records, partition: partition.clone() };
-    Anomaly::of_offsets(kind, Subject::Log, log, from..to, problem).with_record_count(records)
+    ObservedAnomaly::of_offsets(kind, Subject::Log, log, from..to, problem).with_record_count(records)
 }
 
 /// Returns the anomaly for batches that the leader on `host` does not have.
-fn missing(lost: &[AckedBatch], log: usize, host: HostId, event: &TraceEvent, model: &Model) -> Anomaly {
+fn missing(
+    lost: &[AckedBatch],
+    log: usize,
+    host: HostId,
+    event: &TraceEvent,
+    model: &Model,
+) -> ObservedAnomaly {
     let name = model.name(host);
     let LogModel { id, newest_epoch: epoch, .. } = model.log(log);
     let (from, to, records) = extent(lost);
@@ -202,9 +209,12 @@ fn missing(lost: &[AckedBatch], log: usize, host: HostId, event: &TraceEvent, mo
         ContributingEvent::event(event, format!("{name} leads epoch {epoch}"))
     };
     let anomaly =
-        Anomaly::new(AnomalyKind::Lost, scopes, problem).at(log, from..to).with_record_count(records);
+        ObservedAnomaly::new(AnomalyKind::Lost, scopes, problem).at(log, from..to).with_record_count(records);
     let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
-    Anomaly { is_harm: !is_acks_all, ..anomaly.since(acked).seen_by(producer).with_evidence([evidence]) }
+    ObservedAnomaly {
+        is_harm: !is_acks_all,
+        ..anomaly.since(acked).seen_by(producer).with_evidence([evidence])
+    }
 }
 
 /// Checks that when a batch is acknowledged with `acks=all`, some leader has already committed all of it.

@@ -19,7 +19,7 @@ use state::ranges::RangeSet;
 use state::{EndOfRun, Model, ModelStep, RecordStatus};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Problem, Violation};
 
 /// The ways in which the checks of this file can be violated.
@@ -284,7 +284,7 @@ impl Check for TombstonesSeen {
                     CompactionViolation::DeletionMissed { log: model.log(index).id.clone(), offset };
                 let scope = Subject::Tombstones(index).at(offset);
                 findings.anomaly(
-                    Anomaly::new(AnomalyKind::Unread, [scope], problem).at(index, offset..offset + 1),
+                    ObservedAnomaly::new(AnomalyKind::Unread, [scope], problem).at(index, offset..offset + 1),
                 );
             }
         }

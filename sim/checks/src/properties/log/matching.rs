@@ -13,7 +13,7 @@ use state::dense_map::slot;
 use state::{LogModel, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
@@ -89,7 +89,7 @@ impl Check for LogMatching {
         };
         if step.matches_leader.is_none() {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
-            findings.anomaly(Anomaly::of_offsets(
+            findings.anomaly(ObservedAnomaly::of_offsets(
                 AnomalyKind::Conflict,
                 Subject::Branch,
                 index,

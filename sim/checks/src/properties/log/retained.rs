@@ -13,7 +13,7 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogStartAdvance, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Problem, Violation};
 
 /// The ways in which the checks of this file can be violated.
@@ -119,11 +119,11 @@ fn removal(
     &LogStartAdvance { from, to, .. }: &LogStartAdvance,
     problem: RetentionViolation,
     model: &Model,
-) -> Anomaly {
+) -> ObservedAnomaly {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
     let subject = format!("{name} deletes offsets {from}..{to} of {},", model.log(log).id);
     let problem = Problem::by(subject, problem);
-    Anomaly::of_offsets(AnomalyKind::Removed, Subject::Log, log, from..to, problem)
+    ObservedAnomaly::of_offsets(AnomalyKind::Removed, Subject::Log, log, from..to, problem)
         .with_record_count((to - from) as u64)
 }
 
@@ -145,7 +145,7 @@ impl Check for DeletionLegal {
         if committed < deletion.to {
             let problem = RetentionViolation::UncommittedDeleted { committed };
             let scopes = vec![Subject::Branch(index).over(committed..deletion.to)];
-            findings.anomaly(Anomaly {
+            findings.anomaly(ObservedAnomaly {
                 kind: AnomalyKind::Conflict,
                 scopes,
                 ..removal(event, index, deletion, problem, model).with_record_count(1)
@@ -203,7 +203,7 @@ impl Check for OffsetsNeverReused {
         if base < removed_end {
             let problem = RetentionViolation::OffsetReused { base, log: log.id.clone(), removed_end };
             findings.anomaly(
-                Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).at(base)], problem)
+                ObservedAnomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).at(base)], problem)
                     .at(index, base..removed_end),
             );
         }
@@ -242,7 +242,7 @@ impl Check for RecoveryFindsDamage {
                         let problem =
                             RetentionViolation::CorruptBatchKept { log: log.clone(), offset: offsets.start };
                         let scope = Subject::Replica(index, host).over(offsets.clone());
-                        let anomaly = Anomaly::new(AnomalyKind::Damaged, [scope], problem);
+                        let anomaly = ObservedAnomaly::new(AnomalyKind::Damaged, [scope], problem);
                         findings.anomaly(
                             anomaly.with_record_count(offsets.clone().count() as u64).at(index, offsets),
                         );

@@ -13,7 +13,7 @@ use state::cluster::MigrationBreakdown;
 use state::{Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::properties::zk_mode::Writes;
 use crate::{Check, Findings, Interest};
 
@@ -139,7 +139,8 @@ impl Check for DriverWorks {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         if let Some(breakdown) = model.cluster().migration().breakdown() {
             let problem = DriverViolation::BrokeDown { breakdown };
-            let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], problem).at(None, 0..0);
+            let lost =
+                ObservedAnomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], problem).at(None, 0..0);
             findings.count_comparison(1);
             return findings.anomaly(lost.reported_under(LogId::metadata().partition).with_record_count(1));
         }

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use super::{SiteCheck, violation};
 use crate::Findings;
-use crate::anomaly::Anomaly;
+use crate::anomaly::ObservedAnomaly;
 
 /// The ways in which the check of this file can be violated.
 #[derive(Debug, Error)]
@@ -68,7 +68,7 @@ struct TopicCopy<'a> {
 }
 
 impl TopicCopy<'_> {
-    fn violation(&self, at: Instant, problem: ConfigViolation) -> Option<Anomaly> {
+    fn violation(&self, at: Instant, problem: ConfigViolation) -> Option<ObservedAnomaly> {
         Some(violation(self.sites, self.flow, at, problem))
     }
 
@@ -94,7 +94,7 @@ impl TopicCopy<'_> {
         })
     }
 
-    fn wrong_creation(&self) -> Option<Anomaly> {
+    fn wrong_creation(&self) -> Option<ObservedAnomaly> {
         let topic = self.topic;
         let created = self.target.created_at;
         let config = self.flow.config();
@@ -145,7 +145,7 @@ impl TopicCopy<'_> {
     }
 
     /// Returns the first partition of the copy that the source never had, and that no other client can have created.
-    fn excess_partition(&self) -> Option<Anomaly> {
+    fn excess_partition(&self) -> Option<ObservedAnomaly> {
         let sites = self.sites;
         let planned = &self.flow.planned;
         let plan = &sites.plans[planned.to];
@@ -173,7 +173,7 @@ impl TopicCopy<'_> {
     }
 
     /// Returns the first value of an excluded config that the target's own plan does not give to the copy.
-    fn excluded_change(&self) -> Option<Anomaly> {
+    fn excluded_change(&self) -> Option<ObservedAnomaly> {
         let plan = &self.sites.plans[self.flow.planned.to];
         let mut planned: Vec<_> =
             plan.topics.iter().filter(|topic| topic.name == self.name).map(|topic| &topic.config).collect();

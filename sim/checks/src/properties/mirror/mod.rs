@@ -30,7 +30,7 @@ pub use tasks::SourceTasks;
 use state::sites::{CopiedPartition, SiteModel};
 use state::{ContributingEvent, EndOfRun, Model};
 
-use crate::anomaly::{Anomaly, AnomalyKind, RecordCount, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// A property of several clusters.
@@ -58,12 +58,13 @@ fn of_records<P: Into<Problem>>(
     copied: &CopiedPartition,
     records: Range<usize>,
     describe: impl Fn(TopicPartition, Range<Offset>) -> P,
-) -> Anomaly {
+) -> ObservedAnomaly {
     let first = copied.records[records.start].offset;
     let offsets = first..first + records.len() as i64;
     let problem = describe(copied.partition.clone(), offsets.clone());
-    let anomaly = Anomaly::new(kind, [subject.over(records.start as i64..records.end as i64)], problem);
-    Anomaly {
+    let anomaly =
+        ObservedAnomaly::new(kind, [subject.over(records.start as i64..records.end as i64)], problem);
+    ObservedAnomaly {
         record_count: RecordCount::Each,
         cluster: copied.label.clone(),
         ..anomaly.at(None, offsets).reported_under(copied.partition.clone())
@@ -71,11 +72,11 @@ fn of_records<P: Into<Problem>>(
 }
 
 /// Returns an anomaly of a flow at this time, which no cause can explain. `problem` follows the flow's name.
-fn violation(sites: &SiteModel, flow: &Flow, at: Instant, problem: impl Into<Problem>) -> Anomaly {
+fn violation(sites: &SiteModel, flow: &Flow, at: Instant, problem: impl Into<Problem>) -> ObservedAnomaly {
     let event = sites.event_at(at);
     let problem = Problem::by(&flow.name, problem);
     let evidence = ContributingEvent::at(event, at, problem.to_string());
-    Anomaly::new(AnomalyKind::Conflict, [], problem).occurred_at(event).with_evidence([evidence])
+    ObservedAnomaly::new(AnomalyKind::Conflict, [], problem).occurred_at(event).with_evidence([evidence])
 }
 
 /// One source partition of a flow.
@@ -93,7 +94,7 @@ impl<'a> Mirrored<'a> {
         sites.mirrored().map(move |(_, copied, flow, history)| Mirrored { sites, flow, copied, history })
     }
 
-    fn violation(self, at: Instant, problem: impl Into<Problem>) -> Anomaly {
+    fn violation(self, at: Instant, problem: impl Into<Problem>) -> ObservedAnomaly {
         violation(self.sites, self.flow, at, problem)
     }
 

@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use super::{Mirrored, SiteCheck};
 use crate::Findings;
-use crate::anomaly::Anomaly;
+use crate::anomaly::ObservedAnomaly;
 
 /// The ways in which the checks of this file can be violated.
 #[derive(Debug, Error)]
@@ -98,7 +98,7 @@ impl SiteCheck for OffsetSyncs {
 }
 
 impl Mirrored<'_> {
-    fn wrong_sync(self) -> Option<Anomaly> {
+    fn wrong_sync(self) -> Option<ObservedAnomaly> {
         let reads: BTreeSet<_> = self.history.reads.iter().map(|read| (read.offset, read.value)).collect();
         let copies = self
             .history
@@ -188,7 +188,7 @@ impl GroupOffsets<'_> {
             && !self.partition.sites.is_streams_group(self.partition.flow, self.id)
     }
 
-    fn wrong_checkpoint(&self) -> Option<Anomaly> {
+    fn wrong_checkpoint(&self) -> Option<ObservedAnomaly> {
         for &OffsetPair { upstream, downstream, at } in self.checkpoints {
             let mut commits = self.source.iter().take_while(|commit| commit.at <= at);
             let mut syncs = until(&self.partition.history.syncs, at).iter().rev();
@@ -221,7 +221,7 @@ impl GroupOffsets<'_> {
         None
     }
 
-    fn wrong_commit(&self) -> Option<Anomaly> {
+    fn wrong_commit(&self) -> Option<ObservedAnomaly> {
         let Mirrored { sites, flow, .. } = self.partition;
         self.target.iter().enumerate().filter(|(_, commit)| commit.is_by_mirror).find_map(
             |(index, commit)| {

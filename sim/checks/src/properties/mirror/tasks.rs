@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::{Mirrored, SiteCheck, violation};
 use crate::Findings;
-use crate::anomaly::Anomaly;
+use crate::anomaly::ObservedAnomaly;
 
 /// The ways in which the check of this file can be violated.
 #[derive(Debug, Error)]
@@ -57,7 +57,7 @@ impl SiteCheck for SourceTasks {
 }
 
 impl Mirrored<'_> {
-    fn unknown_copy(self) -> Option<Anomaly> {
+    fn unknown_copy(self) -> Option<ObservedAnomaly> {
         // Under its original name, a copy may have other writers.
         if self.flow.config().is_identity_policy {
             return None;
@@ -73,7 +73,7 @@ impl Mirrored<'_> {
     }
 
     /// Returns the first copy that is not where the flow takes it to be, although no leader has lost that offset.
-    fn misplaced_copy(self) -> Option<Anomaly> {
+    fn misplaced_copy(self) -> Option<ObservedAnomaly> {
         let copy = self.history.copies.iter().find(|copy| {
             let log = self.sites.log(copy.log);
             let offset = copy.record.downstream;
@@ -90,7 +90,7 @@ impl Mirrored<'_> {
     }
 
     /// Returns the first copy that differs from its original in the final logs.
-    fn changed_copy(self) -> Option<Anomaly> {
+    fn changed_copy(self) -> Option<ObservedAnomaly> {
         let Mirrored { sites, flow, copied, .. } = self;
         let target = sites.log(copied.target?);
         let is_restamped = sites
@@ -127,7 +127,7 @@ impl Mirrored<'_> {
     }
 
     /// Returns the first position that was stored before the target had acknowledged every record up to it.
-    fn early_position(self) -> Option<Anomaly> {
+    fn early_position(self) -> Option<ObservedAnomaly> {
         let FlowPartition { copies, stored, failed_batches, .. } = self.history;
         if self.flow.config().producer.acks == Acks::None
             || !self.sites.plans[self.copied.cluster].external_hosts.is_empty()

@@ -15,7 +15,7 @@ use state::{CheckerConfig, EndOfRun, Model, ModelStep, PartitionKey, SUMMARISED}
 use thiserror::Error;
 
 use super::written_records;
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the check of this file can be violated.
@@ -142,8 +142,11 @@ impl NoDuplicates {
                         ),
                         problem,
                     );
-                    let anomaly =
-                        Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], problem);
+                    let anomaly = ObservedAnomaly::new(
+                        AnomalyKind::SequenceGap,
+                        [Subject::Sequences(log).at(base)],
+                        problem,
+                    );
                     findings.anomaly(anomaly.at(log, base..batch.last_offset + 1));
                 }
             }
@@ -277,7 +280,7 @@ impl NoDuplicates {
             return;
         }
         let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
-        findings.anomaly(Anomaly::new(kind, scopes, problem).at(log, offset..offset + 1).since(0));
+        findings.anomaly(ObservedAnomaly::new(kind, scopes, problem).at(log, offset..offset + 1).since(0));
     }
 }
 
@@ -347,7 +350,8 @@ impl Check for NoDuplicates {
                 offset,
             };
             findings.anomaly(
-                Anomaly::new(kind, Scope::of_record(partition, value), problem).at(log, offset..offset + 1),
+                ObservedAnomaly::new(kind, Scope::of_record(partition, value), problem)
+                    .at(log, offset..offset + 1),
             );
         }
     }

@@ -14,7 +14,7 @@ use state::{CheckerConfig, EndOfRun, LogModel, Model, ModelStep, PartitionKey};
 use thiserror::Error;
 
 use super::written_records;
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
@@ -216,8 +216,11 @@ fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings:
             other_producer: other_load,
             key,
         };
-        let anomaly =
-            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(load, other_load).whole()], problem);
+        let anomaly = ObservedAnomaly::new(
+            AnomalyKind::Reordered,
+            [Subject::SharedKeys(load, other_load).whole()],
+            problem,
+        );
         findings.anomaly(anomaly.in_topic(topic).with_record_count(records));
     }
 }
@@ -256,8 +259,8 @@ impl Check for KeyOrder {
                 let scope =
                     if is_hashed { Some(Subject::Keys(topic.into()).at(earliest.0 as i64)) } else { None };
                 let problem = OrderViolation::KeysMoved { topic: topic.to_owned(), moved: moved.clone() };
-                let anomaly = Anomaly::new(kind, scope, problem).in_topic(topic);
-                findings.anomaly(Anomaly {
+                let anomaly = ObservedAnomaly::new(kind, scope, problem).in_topic(topic);
+                findings.anomaly(ObservedAnomaly {
                     detail: format!(", and {}", moved.describe()),
                     ..anomaly.with_record_count(*records)
                 });
@@ -355,7 +358,7 @@ impl ProducerOrder {
                 scopes.push(Subject::Records(None).at(value.0 as i64));
             }
             let offsets = offset.min(old_offset)..offset.max(old_offset) + 1;
-            findings.anomaly(Anomaly::new(kind, scopes, problem).at(log, offsets).since(0));
+            findings.anomaly(ObservedAnomaly::new(kind, scopes, problem).at(log, offsets).since(0));
         }
     }
 }
@@ -422,7 +425,8 @@ impl Check for ProducerOrder {
                 let scopes =
                     suspects.into_iter().flatten().flat_map(|suspect| Scope::of_record(partition, suspect));
                 findings.anomaly(
-                    Anomaly::new(AnomalyKind::Reordered, scopes, problem).at(index, offset..offset + 1),
+                    ObservedAnomaly::new(AnomalyKind::Reordered, scopes, problem)
+                        .at(index, offset..offset + 1),
                 );
             }
         }

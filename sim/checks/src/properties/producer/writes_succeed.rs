@@ -10,7 +10,7 @@ use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::properties::log::report_absent;
 use crate::{Check, Findings, Interest, WHOLE_TOPIC};
 
@@ -66,9 +66,9 @@ fn report_failed(
         topic: partition.topic.to_string(),
         error: *error,
     };
-    let anomaly =
-        Anomaly::new(kind, [Subject::Response(host).whole()], problem).in_log(model.log_of(&partition));
-    let anomaly = Anomaly { is_indeterminate: !is_definite, ..anomaly };
+    let anomaly = ObservedAnomaly::new(kind, [Subject::Response(host).whole()], problem)
+        .in_log(model.log_of(&partition));
+    let anomaly = ObservedAnomaly { is_indeterminate: !is_definite, ..anomaly };
     findings.anomaly(anomaly.reported_under(partition).with_record_count(records));
 }
 
@@ -152,7 +152,7 @@ impl Check for NoFatalErrors {
         };
         findings.count_comparison(1);
         let problem = WriteViolation::Exited { host: model.name(host), error };
-        findings.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], problem));
+        findings.anomaly(ObservedAnomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], problem));
     }
 
     fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {

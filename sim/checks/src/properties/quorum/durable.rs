@@ -13,7 +13,7 @@ use state::dense_map::slot;
 use state::{LogModel, Model, ModelStep, Replica};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::properties::log::agrees_below_high_watermark;
 use crate::{Check, Findings, Interest, Problem};
 
@@ -101,7 +101,7 @@ impl Check for QuorumCommitDurable {
         findings.examined += 1;
         let report = |kind, problem| {
             let problem = Problem::about(model.name(host), problem);
-            Anomaly::new(kind, [Subject::Quorum.whole()], problem).in_log(index)
+            ObservedAnomaly::new(kind, [Subject::Quorum.whole()], problem).in_log(index)
         };
         if step.is_quorum_incomplete {
             let from = log.start;

@@ -12,7 +12,7 @@ use state::{EndOfRun, Model, ModelStep, ShareKey, SharePartition};
 use thiserror::Error;
 
 use super::Changed;
-use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Scope, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the checks of this file can be violated.
@@ -102,7 +102,8 @@ impl Check for ReadsCommitted {
                     partition: log.id.partition.clone(),
                 };
                 let scope = Subject::Reads(*index, ReaderClass::Group(group.clone())).over(from..to);
-                let anomaly = Anomaly::new(AnomalyKind::AbortedRead, [scope], problem).at(*index, from..to);
+                let anomaly =
+                    ObservedAnomaly::new(AnomalyKind::AbortedRead, [scope], problem).at(*index, from..to);
                 findings.anomaly(anomaly.in_group(group).counting_readable(false));
             }
         }
@@ -155,7 +156,7 @@ impl DeliversAll {
         let anomaly = |kind, offsets: Range<Offset>, problem: DeliveryViolation| {
             let scopes = Scope::of_unread_by(group, *index, offsets.clone(), is_read_committed);
             let problem = Problem::about(format!("share group {group}, {}", log.id.partition), problem);
-            Anomaly::new(kind, scopes, problem)
+            ObservedAnomaly::new(kind, scopes, problem)
                 .at(*index, offsets)
                 .in_group(group)
                 .counting_readable(is_read_committed)
@@ -181,7 +182,7 @@ impl DeliversAll {
                 } else {
                     DeliveryViolation::Stopped { first, high_watermark: range.end }
                 };
-                findings.anomaly(Anomaly {
+                findings.anomaly(ObservedAnomaly {
                     is_passed,
                     occurred_at,
                     ..anomaly(AnomalyKind::Unread, first..to, problem)

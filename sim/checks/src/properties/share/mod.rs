@@ -38,7 +38,7 @@ pub use settings::SettingsApplied;
 
 use state::{InFlight, LogModel, Model, ShareKey, SharePartition};
 
-use crate::anomaly::{Anomaly, AnomalyKind, Scope};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope};
 use crate::{Problem, Violation};
 
 /// An event of a share-partition, with the model after it.
@@ -98,8 +98,8 @@ impl<'a> Changed<'a> {
         scopes: Vec<Scope>,
         offsets: Range<Offset>,
         problem: impl Into<Problem>,
-    ) -> Anomaly {
-        Anomaly::new(kind, scopes, self.locate(problem)).at(self.key.1, offsets).in_group(&self.key.0)
+    ) -> ObservedAnomaly {
+        ObservedAnomaly::new(kind, scopes, self.locate(problem)).at(self.key.1, offsets).in_group(&self.key.0)
     }
 }
 

@@ -37,7 +37,7 @@ pub use threads::{PollsInTime, TaskLockedOnce};
 
 use state::{ContributingEvent, EndOfRun, LogModel, Model};
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Findings, Problem};
 
 /// The partitions of one topic of an application.
@@ -134,8 +134,8 @@ fn store_conflict(
     what: String,
     problem: impl Into<Problem>,
     model: &Model,
-) -> Anomaly {
-    let anomaly = Anomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], problem)
+) -> ObservedAnomaly {
+    let anomaly = ObservedAnomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], problem)
         .with_evidence([ContributingEvent::event(seen, what)]);
     // A later loss in the changelog changes what the store is compared with.
     let is_rewritten = !model.log(log).forks.is_empty() || model.log(log).misses_markers();

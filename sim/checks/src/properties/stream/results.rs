@@ -10,7 +10,7 @@ use streams::reference::{Difference, DifferenceCause, compare};
 use thiserror::Error;
 
 use super::records::{Application, RecordIndex};
-use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, QueryRule, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -239,7 +239,7 @@ impl<'a> WrongResult<'a> {
         scopes
     }
 
-    fn anomaly(&self, rewritten_at: u64) -> Anomaly {
+    fn anomaly(&self, rewritten_at: u64) -> ObservedAnomaly {
         let difference = self.difference;
         let topic = &self.application.spec.topology.topics[difference.topic].name;
         let kind = if difference.surplus > 0 {
@@ -254,7 +254,7 @@ impl<'a> WrongResult<'a> {
         let received = self.received.iter().map(|record| &record.events);
         let events = received.chain(self.written.iter().map(|(_, record)| &record.events));
         let last_change = events.clone().map(|events| *events.end()).fold(rewritten_at, u64::max);
-        Anomaly::new(
+        ObservedAnomaly::new(
             kind,
             self.scopes(),
             ResultViolation::DiffersFromReference {
@@ -298,12 +298,12 @@ fn report_uncommitted_input(application: Application<'_>, findings: &mut Finding
                 partition: partition.clone(),
             };
             let scopes = Scope::of_unread_by(name, first.log, offsets.clone(), true);
-            let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, problem)
+            let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, scopes, problem)
                 .at(first.log, offsets)
                 .counting_readable(model.config().groups[name].is_read_committed)
                 .since(*first.events.start())
                 .occurred_at(passing.map_or(end.event, |later| *later.events.end()));
-            findings.anomaly(Anomaly { is_passed: passing.is_some(), ..anomaly });
+            findings.anomaly(ObservedAnomaly { is_passed: passing.is_some(), ..anomaly });
         }
     }
 }
@@ -326,7 +326,7 @@ fn report_unreadable_output(Application { name, spec, model, .. }: Application<'
                 first,
                 high_watermark: end,
             };
-            let anomaly = Anomaly::new(
+            let anomaly = ObservedAnomaly::new(
                 AnomalyKind::Stalled,
                 Scope::of_unread_by(name, index, first..end, true),
                 problem,
@@ -357,7 +357,7 @@ fn report_malformed_input(Application { spec, records, .. }: Application<'_>, fi
             relation: relation.name.clone(),
         };
         let scope = Subject::Rows(QueryRule::Malformed(relation.name.as_str().into())).whole();
-        let anomaly = Anomaly::new(AnomalyKind::Unread, [scope], problem).at(None, *first..last + 1);
+        let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, [scope], problem).at(None, *first..last + 1);
         findings.anomaly(anomaly.reported_under(partition.clone()).with_record_count(count));
     }
 }

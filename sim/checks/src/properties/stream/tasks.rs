@@ -9,7 +9,7 @@ use state::{Model, ModelStep};
 use streams::assignor::TaskId;
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -115,7 +115,7 @@ impl Check for TaskOwnedOnce {
                 // A coordinator that has lost a generation reuses its number.
                 let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
                 let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
-                findings.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, problem));
+                findings.anomaly(ObservedAnomaly::new(AnomalyKind::Rewind, scopes, problem));
             }
         }
     }

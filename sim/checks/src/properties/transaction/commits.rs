@@ -10,7 +10,7 @@ use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{CheckerConfig, EndOfRun, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -106,8 +106,11 @@ impl Check for TransactionsCommit {
             if let Some(stuck) = last.filter(|last| last.failed > 0 && !last.is_abandoned && end.is_final()) {
                 let name = model.name(producer.host);
                 let problem = TransactionViolation::CannotAbort { failed: stuck.failed, host: name };
-                let anomaly =
-                    Anomaly::new(AnomalyKind::Unresolved, [Subject::Client(producer.host).whole()], problem);
+                let anomaly = ObservedAnomaly::new(
+                    AnomalyKind::Unresolved,
+                    [Subject::Client(producer.host).whole()],
+                    problem,
+                );
                 findings.anomaly(anomaly.in_topic(&producer.topic).with_record_count(stuck.failed));
             }
             let replays = producer.has_checkpoints();
@@ -122,8 +125,8 @@ impl Check for TransactionsCommit {
                     TransactionViolation::Aborted { host: model.name(producer.host), records: commit.sent };
                 let mut scopes = vec![Subject::Records(None).over(records)];
                 scopes.extend(commit.location.map(|(log, at)| Subject::Transactions(log).at(at)));
-                let anomaly =
-                    Anomaly::new(AnomalyKind::Uncommitted, scopes, problem).with_record_count(commit.sent);
+                let anomaly = ObservedAnomaly::new(AnomalyKind::Uncommitted, scopes, problem)
+                    .with_record_count(commit.sent);
                 findings.anomaly(anomaly.in_topic(&producer.topic).since(0));
             }
         }

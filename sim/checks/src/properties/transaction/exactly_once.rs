@@ -13,7 +13,7 @@ use state::ranges::RangeSet;
 use state::{EndOfRun, GroupSpec, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -210,13 +210,13 @@ impl ExactlyOnce {
         // Each repetition needs a cause of its own, after the copy before it.
         let earlier = copies.iter().map(|(_, event)| *event).filter(|event| *event < run.event);
         let since = if earlier.clone().count() > 1 { earlier.max() } else { None };
-        let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, problem)
+        let anomaly = ObservedAnomaly::new(AnomalyKind::Duplicate, scopes, problem)
             .since(since.unwrap_or(0))
             .at(output, at..at + 1)
             .reported_under(from.clone());
         findings.anomaly(if model.log(*log).is_forked_at(offset) {
             // The two copies may be of different records.
-            Anomaly {
+            ObservedAnomaly {
                 kind: AnomalyKind::Conflict,
                 scopes: vec![Subject::Branch(*log).at(offset)],
                 ..anomaly.since(0)
@@ -310,7 +310,9 @@ impl ExactlyOnce {
                 output_offset: copy.offset,
             };
             findings.anomaly(
-                Anomaly::new(kind, scopes, problem).at(copy.log, copy.offset..copy.offset + 1).since(0),
+                ObservedAnomaly::new(kind, scopes, problem)
+                    .at(copy.log, copy.offset..copy.offset + 1)
+                    .since(0),
             );
         }
     }
@@ -347,12 +349,12 @@ impl ExactlyOnce {
                     partition: partition.clone(),
                 };
                 let scopes = Scope::of_unread_by(group, index, first..to, spec.is_read_committed);
-                let anomaly =
-                    Anomaly::new(AnomalyKind::OutputNotProduced, scopes, problem).at(index, first..to);
+                let anomaly = ObservedAnomaly::new(AnomalyKind::OutputNotProduced, scopes, problem)
+                    .at(index, first..to);
                 // `group-reads-all` counts the input that the group has not processed.
                 let is_processed = reads.is_some_and(|read| read.gaps(first, first + 1).is_empty());
                 let is_passed = is_processed || first < self.sources[source].last_delivered;
-                findings.anomaly(Anomaly {
+                findings.anomaly(ObservedAnomaly {
                     is_passed,
                     ..anomaly.counting_readable(spec.is_read_committed).since(0)
                 });

@@ -11,7 +11,7 @@ use state::ranges::RangeSet;
 use state::{EndOfRun, Model, ModelStep};
 use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -40,18 +40,24 @@ pub struct NoAbortedReads {
 }
 
 /// Returns the anomaly of a reader that has received these offsets of an aborted transaction.
-fn aborted_read(reader: HostId, log: usize, from: Offset, to: Offset, model: &Model) -> Anomaly {
+fn aborted_read(reader: HostId, log: usize, from: Offset, to: Offset, model: &Model) -> ObservedAnomaly {
     let name = model.name(reader);
     let partition = &model.log(log).id.partition;
     let problem = AbortedReadViolation::Received { host: name, offset: from, partition: partition.clone() };
     let scopes = [Subject::Transactions(log).over(from..to), Subject::Client(reader).whole()];
-    Anomaly::new(AnomalyKind::AbortedRead, scopes, problem)
+    ObservedAnomaly::new(AnomalyKind::AbortedRead, scopes, problem)
         .at(log, from..to)
         .with_record_count((to - from) as u64)
 }
 
 /// Like [`aborted_read`], for one record whose producer was notified of the abort.
-fn aborted_record(value: Value, reader: HostId, log: usize, offset: Offset, model: &Model) -> Anomaly {
+fn aborted_record(
+    value: Value,
+    reader: HostId,
+    log: usize,
+    offset: Offset,
+    model: &Model,
+) -> ObservedAnomaly {
     let mut anomaly = aborted_read(reader, log, offset, offset + 1, model);
     anomaly.scopes.push(Subject::Records(None).at(value.0 as i64));
     anomaly

@@ -20,7 +20,7 @@ pub(crate) use self::broadcast::{CommitDurable, CommitOnQuorum, ElectionSafety, 
 pub(crate) use self::sessions::{EphemeralsLegal, ExpiryLegal};
 use state::{Model, ModelStep};
 
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The result of comparing one event with a property. A problem's message follows the name of the server.
@@ -64,10 +64,15 @@ impl<P: Property> Check for EnsembleCheck<P> {
             }
             Some(Comparison::Inconsistent(problem)) => {
                 let subject = Subject::Quorum.whole();
-                findings.anomaly(Anomaly::new(AnomalyKind::Incomplete, [subject], by_server(problem)));
+                findings.anomaly(ObservedAnomaly::new(
+                    AnomalyKind::Incomplete,
+                    [subject],
+                    by_server(problem),
+                ));
             }
             Some(Comparison::Lost(problem)) => {
-                let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], by_server(problem));
+                let lost =
+                    ObservedAnomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], by_server(problem));
                 findings.anomaly(
                     lost.at(None, 0..0).reported_under(LogId::metadata().partition).with_record_count(1),
                 );
