@@ -4,7 +4,6 @@
 //! A check names the exact subject. It cannot see the causes: `causes::Labels::explain` decides.
 
 use std::ops::Range;
-use std::panic::Location;
 use std::sync::Arc;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
@@ -12,6 +11,8 @@ use plan::HostId;
 use plan::history::Value;
 use state::{ContributingEvent, GroupPartition};
 use streams::reference::DifferenceCause;
+
+use crate::Problem;
 
 /// The kind of an anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -286,10 +287,12 @@ impl Scope {
         offsets: Range<Offset>,
         is_read_committed: bool,
     ) -> Vec<Scope> {
-        let own = [Subject::Reads(log, ReaderClass::Group(group.into())), Subject::Group(group.into())];
-        let own = own.map(|subject| subject.over(offsets.clone()));
+        let of_group = [Subject::Reads(log, ReaderClass::Group(group.into())), Subject::Group(group.into())];
+        let of_group = of_group.map(|subject| subject.over(offsets.clone()));
         let all = Scope::of_unread(log, offsets, is_read_committed).into_iter();
-        all.filter(|scope| scope.subject != Subject::Reads(log, ReaderClass::Standalone)).chain(own).collect()
+        all.filter(|scope| scope.subject != Subject::Reads(log, ReaderClass::Standalone))
+            .chain(of_group)
+            .collect()
     }
 }
 
@@ -316,17 +319,15 @@ pub enum RecordCount {
 
 /// An observation that is a violation unless a recorded cause explains it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Anomaly {
+pub struct ObservedAnomaly {
     /// The kind of anomaly.
     pub kind: AnomalyKind,
     /// Alternative descriptions of what is affected, such as log offsets or record ids. A cause that covers
     /// any of them can explain the anomaly. Scopes with the same range as the first refer to the same
     /// offsets.
     pub scopes: Vec<Scope>,
-    /// The message to show if the anomaly is a violation: subject, expectation and observation.
-    pub summary: String,
-    /// See [`crate::Violation::rule`].
-    pub rule: &'static Location<'static>,
+    /// What is wrong: subject, expectation and observation.
+    pub problem: Problem,
     /// The log concerned.
     pub log: Option<usize>,
     /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
@@ -363,15 +364,17 @@ pub struct Anomaly {
     pub application_error: Option<ApplicationError>,
 }
 
-impl Anomaly {
+impl ObservedAnomaly {
     /// Returns an anomaly of one record, detected as it happens.
-    #[track_caller]
-    pub fn new(kind: AnomalyKind, scopes: impl IntoIterator<Item = Scope>, summary: String) -> Anomaly {
-        Anomaly {
+    pub fn new(
+        kind: AnomalyKind,
+        scopes: impl IntoIterator<Item = Scope>,
+        problem: impl Into<Problem>,
+    ) -> ObservedAnomaly {
+        ObservedAnomaly {
             kind,
             scopes: scopes.into_iter().collect(),
-            summary,
-            rule: Location::caller(),
+            problem: problem.into(),
             log: None,
             reported_partition: None,
             cluster: None,
@@ -399,80 +402,79 @@ impl Anomaly {
     }
 
     /// Sets what an application has done wrong.
-    pub fn caused_by(self, error: ApplicationError) -> Anomaly {
-        Anomaly { application_error: Some(error), ..self }
+    pub fn caused_by(self, error: ApplicationError) -> ObservedAnomaly {
+        ObservedAnomaly { application_error: Some(error), ..self }
     }
 
     /// Sets the log and the offsets concerned.
-    pub fn at(self, log: impl Into<Option<usize>>, offsets: Range<Offset>) -> Anomaly {
-        Anomaly { log: log.into(), offsets: Some(offsets), ..self }
+    pub fn at(self, log: impl Into<Option<usize>>, offsets: Range<Offset>) -> ObservedAnomaly {
+        ObservedAnomaly { log: log.into(), offsets: Some(offsets), ..self }
     }
 
     /// Sets the consumer group concerned.
-    pub fn in_group(self, group: &str) -> Anomaly {
-        Anomaly { group: Some(group.to_owned()), ..self }
+    pub fn in_group(self, group: &str) -> ObservedAnomaly {
+        ObservedAnomaly { group: Some(group.to_owned()), ..self }
     }
 
     /// Sets the consumer group whose stored offset is wrong.
-    pub fn in_offsets_of(self, group: &str) -> Anomaly {
-        Anomaly { is_about_stored_offset: true, ..self.in_group(group) }
+    pub fn in_offsets_of(self, group: &str) -> ObservedAnomaly {
+        ObservedAnomaly { is_about_stored_offset: true, ..self.in_group(group) }
     }
 
     /// Sets the log concerned.
-    pub fn in_log(self, log: impl Into<Option<usize>>) -> Anomaly {
-        Anomaly { log: log.into(), ..self }
+    pub fn in_log(self, log: impl Into<Option<usize>>) -> ObservedAnomaly {
+        ObservedAnomaly { log: log.into(), ..self }
     }
 
     /// Sets the partition under which the anomaly is listed.
-    pub fn reported_under(self, reported_partition: TopicPartition) -> Anomaly {
-        Anomaly { reported_partition: Some(reported_partition), ..self }
+    pub fn reported_under(self, reported_partition: TopicPartition) -> ObservedAnomaly {
+        ObservedAnomaly { reported_partition: Some(reported_partition), ..self }
     }
 
     /// Sets the number of records concerned.
-    pub fn with_record_count(self, records: u64) -> Anomaly {
-        Anomaly { record_count: RecordCount::Fixed(records), ..self }
+    pub fn with_record_count(self, records: u64) -> ObservedAnomaly {
+        ObservedAnomaly { record_count: RecordCount::Fixed(records), ..self }
     }
 
     /// Counts the records in the anomaly's offsets that a reader with this isolation level receives.
-    pub fn counting_readable(self, is_read_committed: bool) -> Anomaly {
-        Anomaly { record_count: RecordCount::Readable { is_read_committed }, ..self }
+    pub fn counting_readable(self, is_read_committed: bool) -> ObservedAnomaly {
+        ObservedAnomaly { record_count: RecordCount::Readable { is_read_committed }, ..self }
     }
 
     /// Sets the trace event number of the earlier of the two observations that contradict each other.
-    pub fn since(self, event: u64) -> Anomaly {
-        Anomaly { since: Some(event), ..self }
+    pub fn since(self, event: u64) -> ObservedAnomaly {
+        ObservedAnomaly { since: Some(event), ..self }
     }
 
     /// Sets the client that made the earlier of the two observations that contradict each other.
-    pub fn seen_by(self, observer: impl Into<Option<Observer>>) -> Anomaly {
-        Anomaly { observer: observer.into(), ..self }
+    pub fn seen_by(self, observer: impl Into<Option<Observer>>) -> ObservedAnomaly {
+        ObservedAnomaly { observer: observer.into(), ..self }
     }
 
     /// Sets the event at which the anomaly happened.
-    pub fn occurred_at(self, event: u64) -> Anomaly {
-        Anomaly { occurred_at: Some(event), ..self }
+    pub fn occurred_at(self, event: u64) -> ObservedAnomaly {
+        ObservedAnomaly { occurred_at: Some(event), ..self }
     }
 
     /// Adds events to the anomaly's explanation.
-    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = ContributingEvent>) -> Anomaly {
+    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = ContributingEvent>) -> ObservedAnomaly {
         self.evidence.extend(evidence);
         self
     }
 
     /// Creates an anomaly at offsets of a log, whose only scope is these offsets of `subject`.
-    #[track_caller]
     pub fn of_offsets(
         kind: AnomalyKind,
         subject: fn(usize) -> Subject,
         log: usize,
         offsets: Range<Offset>,
-        summary: String,
-    ) -> Anomaly {
-        Anomaly::new(kind, [subject(log).over(offsets.clone())], summary).at(log, offsets)
+        problem: impl Into<Problem>,
+    ) -> ObservedAnomaly {
+        ObservedAnomaly::new(kind, [subject(log).over(offsets.clone())], problem).at(log, offsets)
     }
 
     /// Reports the anomaly under a whole topic.
-    pub fn in_topic(self, topic: &str) -> Anomaly {
+    pub fn in_topic(self, topic: &str) -> ObservedAnomaly {
         self.reported_under(TopicPartition::new(topic, crate::WHOLE_TOPIC))
     }
 }

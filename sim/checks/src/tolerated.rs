@@ -9,7 +9,7 @@ use reports::model::{Anomaly as Harm, CauseKind, EffectKind};
 use state::ranges::RangeSet;
 use state::{ContributingEvent, EvidenceStep, Model};
 
-use crate::anomaly::{Anomaly, AnomalyKind, RecordCount};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount};
 use crate::causes::mirror::MirrorCause;
 use crate::causes::unknown::{Stalled, Unknown};
 use crate::causes::{Cause, ExplainedPart, Labels};
@@ -43,7 +43,7 @@ impl LabeledPart {
     }
 
     /// Returns the label of an anomaly whose cause its check has observed.
-    fn observed(cause: &Cause, anomaly: &Anomaly) -> LabeledPart {
+    fn observed(cause: &Cause, anomaly: &ObservedAnomaly) -> LabeledPart {
         let harm = cause.entry(anomaly.kind).and_then(|(_, harm)| *harm);
         LabeledPart {
             cause: cause.clone(),
@@ -55,13 +55,13 @@ impl LabeledPart {
     }
 
     /// Returns the label of an anomaly without a recorded cause; `None` if its kind does not harm records.
-    fn unknown(anomaly: &Anomaly, event: &TraceEvent, model: &Model) -> Option<LabeledPart> {
+    fn unknown(anomaly: &ObservedAnomaly, event: &TraceEvent, model: &Model) -> Option<LabeledPart> {
         let stalled =
             anomaly.is_stall().then(|| anomaly.group.clone().map_or(Stalled::Client, Stalled::Group));
         let cause =
             Cause::from(Unknown { has_external_clients: model.config().has_external_clients, stalled });
         let (_, harm) = *cause.entry(anomaly.kind)?;
-        let responsible = vec![ContributingEvent::event(event, anomaly.summary.clone())];
+        let responsible = vec![ContributingEvent::event(event, anomaly.problem.to_string())];
         Some(LabeledPart { reason: cause.text(), cause, harm, responsible, suspends_invariants: false })
     }
 }
@@ -115,7 +115,7 @@ impl ExplainedAnomalies {
     /// other part.
     fn add_explained(
         &mut self,
-        anomaly: &Anomaly,
+        anomaly: &ObservedAnomaly,
         event: &TraceEvent,
         model: &Model,
         labels: &Labels,
@@ -154,7 +154,7 @@ impl ExplainedAnomalies {
 
     fn add(
         &mut self,
-        anomaly: &Anomaly,
+        anomaly: &ObservedAnomaly,
         LabeledPart { cause, harm, reason, mut responsible, suspends_invariants }: LabeledPart,
         records: u64,
         offsets: Option<&Range<i64>>,
@@ -213,28 +213,28 @@ impl ExplainedAnomalies {
     /// dropped.
     fn merge_loss(&mut self, loss: ExplainedAnomaly) {
         let is_full = self.labeled.len() >= MAX_LISTED_LOSSES;
-        let has_same_reason = |known: &ExplainedAnomaly| {
-            (known.anomaly, known.effect, known.cause.kind(), &known.reason)
+        let has_same_reason = |entry: &ExplainedAnomaly| {
+            (entry.anomaly, entry.effect, entry.cause.kind(), &entry.reason)
                 == (loss.anomaly, loss.effect, loss.cause.kind(), &loss.reason)
         };
-        let is_same_entry = |known: &ExplainedAnomaly| {
-            has_same_reason(known)
-                && (&known.partition, &known.cluster) == (&loss.partition, &loss.cluster)
-                && (known.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
+        let is_same_entry = |entry: &ExplainedAnomaly| {
+            has_same_reason(entry)
+                && (&entry.partition, &entry.cluster) == (&loss.partition, &loss.cluster)
+                && (entry.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
         };
         let keeps_details = self.labeled.len() < Findings::MAX_VIOLATIONS;
-        let same = self.labeled.iter().rposition(|known| {
-            is_same_entry(known) && (!keeps_details || known.responsible == loss.responsible)
+        let same = self.labeled.iter().rposition(|entry| {
+            is_same_entry(entry) && (!keeps_details || entry.responsible == loss.responsible)
         });
-        if let Some(known) = same.map(|index| &mut self.labeled[index]) {
-            known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
-            known.records += loss.records;
-            known.deleted.extend(loss.deleted);
-            known.event = loss.event;
-            known.at = loss.at;
-        } else if let Some(known) = self.labeled.iter_mut().find(|known| is_full && has_same_reason(known)) {
-            known.records += loss.records;
-            known.deleted.extend(loss.deleted);
+        if let Some(entry) = same.map(|index| &mut self.labeled[index]) {
+            entry.offsets = (entry.offsets.0.min(loss.offsets.0), entry.offsets.1.max(loss.offsets.1));
+            entry.records += loss.records;
+            entry.deleted.extend(loss.deleted);
+            entry.event = loss.event;
+            entry.at = loss.at;
+        } else if let Some(entry) = self.labeled.iter_mut().find(|entry| is_full && has_same_reason(entry)) {
+            entry.records += loss.records;
+            entry.deleted.extend(loss.deleted);
         } else {
             self.labeled.push(loss);
         }
@@ -243,7 +243,7 @@ impl ExplainedAnomalies {
 
 /// Returns what has happened to records that count as lost although no log has lost them, or as failed although they
 /// may have been written.
-fn exact_effect(anomaly: &Anomaly, harm: Harm, cause: &Cause) -> Option<EffectKind> {
+fn exact_effect(anomaly: &ObservedAnomaly, harm: Harm, cause: &Cause) -> Option<EffectKind> {
     use AnomalyKind::*;
     if let Cause::Application(error) = cause
         && let Some(effect) = error.effect()
@@ -301,17 +301,17 @@ fn remove_uncopied(findings: &mut [Finding]) {
     for uncopied in
         findings.iter().flat_map(|finding| &finding.labeled).filter(is_uncopied).cloned().collect::<Vec<_>>()
     {
-        let has_others = |own: &mut ExplainedAnomaly| {
-            let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);
-            if !is_deletion(&own.cause)
-                || own.anomaly != Harm::Lost
-                || own.partition != uncopied.partition
+        let has_others = |loss: &mut ExplainedAnomaly| {
+            let shared = loss.offsets.1.min(uncopied.offsets.1) + 1 - loss.offsets.0.max(uncopied.offsets.0);
+            if !is_deletion(&loss.cause)
+                || loss.anomaly != Harm::Lost
+                || loss.partition != uncopied.partition
                 || shared <= 0
             {
                 return true;
             }
-            own.records = own.records.saturating_sub(uncopied.records.min(shared as u64));
-            own.records > 0
+            loss.records = loss.records.saturating_sub(uncopied.records.min(shared as u64));
+            loss.records > 0
         };
         for finding in findings.iter_mut() {
             finding.labeled.retain_mut(has_others);
@@ -321,19 +321,17 @@ fn remove_uncopied(findings: &mut [Finding]) {
 
 /// Returns the violation for these offsets of an anomaly.
 fn violation(
-    anomaly: &Anomaly,
+    anomaly: &ObservedAnomaly,
     offsets: Option<&Range<i64>>,
     event: &TraceEvent,
     model: &Model,
 ) -> Violation {
-    let summary = match offsets {
-        Some(part) if offsets != anomaly.offsets.as_ref() => {
-            format!("{}; no cause explains offsets {}..{}", anomaly.summary, part.start, part.end)
-        }
-        _ => anomaly.summary.clone(),
-    };
-    let mut violation = Violation::detected_at(event, model, anomaly.log, summary);
-    violation.rule = anomaly.rule;
+    let mut violation = Violation::detected_at(event, model, anomaly.log, anomaly.problem.clone());
+    if let Some(part) = offsets
+        && offsets != anomaly.offsets.as_ref()
+    {
+        violation.append(&format!("; no cause explains offsets {}..{}", part.start, part.end));
+    }
     violation.offsets = offsets.map(inclusive);
     violation.group.clone_from(&anomaly.group);
     let evidence = anomaly
@@ -345,7 +343,7 @@ fn violation(
     violation
 }
 
-impl Anomaly {
+impl ObservedAnomaly {
     /// Returns the number of records of an anomaly that is explained either as a whole or not at all.
     fn fixed_count(&self) -> Option<u64> {
         match self.record_count {

@@ -7,7 +7,7 @@ use plan::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
 use state::ContributingEvent;
 
-use crate::anomaly::{Anomaly, Observer, Scope, Subject};
+use crate::anomaly::{ObservedAnomaly, Observer, Scope, Subject};
 use crate::causes::Cause;
 use crate::causes::behaviour::NO_PROGRESS;
 
@@ -36,7 +36,7 @@ pub struct Label {
     pub consequence: Option<Consequence>,
     /// The offsets, records or clients whose anomalies this occurrence of the cause can explain.
     pub scope: Scope,
-    /// Whether it labels only [stalls](Anomaly::is_stall), whatever else its cause can do.
+    /// Whether it labels only [stalls](ObservedAnomaly::is_stall), whatever else its cause can do.
     pub is_stall: bool,
     /// The number of the trace event from which the cause applies.
     pub opened: u64,
@@ -90,7 +90,7 @@ impl Label {
         Label { consequence: Some(consequence), ..self.derive(scope) }
     }
 
-    /// Makes this the label of [stalls](Anomaly::is_stall) in its scope.
+    /// Makes this the label of [stalls](ObservedAnomaly::is_stall) in its scope.
     pub fn stalling(self) -> Label {
         Label { is_stall: true, ..self }
     }
@@ -136,14 +136,17 @@ impl Label {
 
     /// Returns whether `next` only extends this label's range.
     fn is_extended_by(&self, next: &Label) -> bool {
-        let own = &self.scope;
-        let other = &next.scope;
-        own.range.start <= other.range.start
-            && other.range.start <= own.range.end
-            && (other.range.start < own.range.end || !self.is_per_producer())
-            && self.closed.is_none()
-            && self.is_stall == next.is_stall
-            && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
+        let range = &self.scope.range;
+        let next_start = next.scope.range.start;
+        let overlaps = range.contains(&next_start);
+        let adjoins = range.start <= next_start && next_start == range.end;
+        let has_same_cause = || {
+            self.is_stall == next.is_stall
+                && self.scope.epoch == next.scope.epoch
+                && self.consequence == next.consequence
+                && self.cause == next.cause
+        };
+        (overlaps || (adjoins && !self.is_per_producer())) && self.closed.is_none() && has_same_cause()
     }
 
     /// Creates a label that opens at this event, which is responsible for it and is described by `what`.
@@ -240,7 +243,7 @@ impl Labels {
     /// A label explains a part if its cause can produce the anomaly's kind, its scope covers that
     /// part, it had opened when the anomaly happened, and it had not closed before the anomaly's earlier
     /// observation. The oldest label wins.
-    pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
+    pub fn explain(&self, anomaly: &ObservedAnomaly, now: u64) -> Explanation<'_> {
         let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
         let happened = anomaly.occurred_at.unwrap_or(now);
         let since = anomaly.since.unwrap_or(happened);
@@ -276,13 +279,13 @@ impl Labels {
 /// scope with another unit or range than the first counts only if it is covered entirely.
 fn covered(label: &Label, event: u64, scope: &Scope, first: &Scope) -> Option<Range<i64>> {
     let is_newer = scope.epoch.zip(label.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
-    let own = label.range_at(event);
-    let common = scope.range.start.max(own.start)..scope.range.end.min(own.end);
+    let covered = label.range_at(event);
+    let common = scope.range.start.max(covered.start)..scope.range.end.min(covered.end);
     if is_newer || common.is_empty() {
         return None;
     }
     let has_same_unit =
-        scope.subject.unit().zip(first.subject.unit()).is_none_or(|(own, first)| own == first);
+        scope.subject.unit().zip(first.subject.unit()).is_none_or(|(unit, first)| unit == first);
     if has_same_unit && scope.range == first.range {
         return Some(common);
     }

@@ -2,14 +2,32 @@
 
 use std::ops::Range;
 
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::{LedgerReader, ReaderProgress};
 use state::{EndOfRun, LogModel, Model, ModelStep};
+use thiserror::Error;
 
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest};
+
+/// The ways in which the check of this file can be violated.
+#[derive(Debug, Error)]
+enum GroupReadViolation {
+    #[error(
+        "group {group} advanced to offset {advanced_to} of {partition}, but no member processed offset \
+         {first}"
+    )]
+    Skipped { group: String, advanced_to: Offset, partition: TopicPartition, first: Offset },
+    #[error(
+        "group {group} stopped reading {partition} at offset {first}, expected it to reach the high \
+         watermark {high_watermark}"
+    )]
+    Stopped { group: String, partition: TopicPartition, first: Offset, high_watermark: Offset },
+    #[error("group {group} needed offset {offset} of {partition}, but compaction removed it")]
+    CompactedUnread { group: String, offset: Offset, partition: TopicPartition },
+}
 
 /// Every committed record from where a group began was delivered to one of its members
 /// and processed, at least once: up to the end of the log if the run has settled, and otherwise up to the
@@ -56,23 +74,28 @@ impl GroupReadsAll {
                 findings.anomalies.extend(compacted_before_read(group, log, gap.clone(), model));
             }
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
-            let summary = if first < read.advanced_to || jump.is_some() {
-                format!(
-                    "group {group} advanced to offset {} of {partition}, but no member processed offset {first}",
-                    read.advanced_to.max(gap.end)
-                )
+            let problem = if first < read.advanced_to || jump.is_some() {
+                GroupReadViolation::Skipped {
+                    group: group.to_owned(),
+                    advanced_to: read.advanced_to.max(gap.end),
+                    partition: partition.clone(),
+                    first,
+                }
             } else {
-                format!(
-                    "group {group} stopped reading {partition} at offset {first}, expected it to reach the \
-                     high watermark {committed}"
-                )
+                GroupReadViolation::Stopped {
+                    group: group.to_owned(),
+                    partition: partition.clone(),
+                    first,
+                    high_watermark: committed,
+                }
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
-            let anomaly =
-                Anomaly::new(AnomalyKind::Unread, scopes, summary).in_group(group).at(log, first..gap.end);
+            let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, scopes, problem)
+                .in_group(group)
+                .at(log, first..gap.end);
             // A member may still be retrying records that an automatic commit has passed.
             let is_passed = jump.is_some() || first < read.advanced_to && !spec.auto_commits;
-            let anomaly = Anomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
+            let anomaly = ObservedAnomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
             findings.anomaly(with_skip_event(anomaly, jump, state));
         }
     }
@@ -86,7 +109,12 @@ fn needs_every_record(group: &str, topic: &str, model: &Model) -> bool {
 }
 
 /// Returns the anomaly of the records in a gap that the log cleaner has removed, if there are any.
-fn compacted_before_read(group: &str, log: usize, gap: Range<Offset>, model: &Model) -> Option<Anomaly> {
+fn compacted_before_read(
+    group: &str,
+    log: usize,
+    gap: Range<Offset>,
+    model: &Model,
+) -> Option<ObservedAnomaly> {
     let state = model.log(log);
     let is_read_committed = model.config().groups[group].is_read_committed;
     let written = state.written_between(gap.start, gap.end, is_read_committed);
@@ -94,18 +122,19 @@ fn compacted_before_read(group: &str, log: usize, gap: Range<Offset>, model: &Mo
     if removed == 0 {
         return None;
     }
-    let summary = format!(
-        "group {group} needed offset {} of {}, but compaction removed it",
-        gap.start, state.id.partition
-    );
+    let problem = GroupReadViolation::CompactedUnread {
+        group: group.to_owned(),
+        offset: gap.start,
+        partition: state.id.partition.clone(),
+    };
     let offsets = gap.start..gap.end.min(state.compacted.end);
-    let anomaly = Anomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, summary);
-    Some(Anomaly { is_passed: true, ..anomaly.in_group(group).with_record_count(removed) })
+    let anomaly = ObservedAnomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, problem);
+    Some(ObservedAnomaly { is_passed: true, ..anomaly.in_group(group).with_record_count(removed) })
 }
 
 /// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains
 /// it.
-fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
+fn with_skip_event(anomaly: ObservedAnomaly, jump: Option<u64>, log: &LogModel) -> ObservedAnomaly {
     let Some(event) = jump else { return anomaly.since(0) };
     // A later fork or a lost marker can make an offset readable after the group has passed it.
     let is_same_branch = log.forks.is_empty() || log.takeover.event < event;
