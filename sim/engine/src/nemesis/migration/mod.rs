@@ -277,17 +277,22 @@ impl Migration {
         of: &mut Procedure,
         cx: &mut Context<'_>,
     ) -> Result<(), Wait> {
+        let is_rollback = of.is_rollback();
         let Some(roll) = &mut of.roll else { return Ok(()) };
         if roll.current().is_some() {
             roll.finish_restart(cx)?;
             self.last_progress = cx.control.now();
         }
-        // A broker that cannot start in its old mode, because the quorum is gone, never becomes healthy.
-        let is_stuck = |host: &HostId| {
-            step == MigrationStep::RollZooKeeper
-                && cx.control.state(*host) == HostState::Up
-                && !cx.view.has_started(*host)
+        // A broker whose old mode has no controller any more never becomes healthy.
+        let lacks_controller = |host: HostId| match step {
+            // The quorum is gone, so the broker cannot complete its start.
+            MigrationStep::RollZooKeeper => !cx.view.has_started(host),
+            // The quorum has taken over without this broker, which had no replicas and was not registered in
+            // ZooKeeper then (`KRaftMigrationDriver.areZkBrokersReadyForMigration`).
+            MigrationStep::RollMigrating => !is_rollback && cx.view.migration().is_kraft_in_charge(),
+            _ => false,
         };
+        let is_stuck = |host: &HostId| cx.control.state(*host) == HostState::Up && lacks_controller(*host);
         let stuck = roll.remaining(cx).find(is_stuck);
         let next = roll.remaining(cx).next();
         let Some(host) = stuck.or(next) else {
