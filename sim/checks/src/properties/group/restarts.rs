@@ -15,6 +15,9 @@ use state::Model;
 /// that once it is committed. A coordinator that is replaced first never does, and its successor loads the
 /// new group from the log. A member that no coordinator has reported before distinguishes this case from a
 /// rollback to old state, which is not allowed.
+///
+/// A coordinator does not report the classic groups that it loads, so the first sign of a new one is its
+/// generation. It differs from a downgraded group in that it has none of the earlier members.
 #[derive(Debug, Default)]
 pub struct GroupRestarts(VecMap<Arc<str>, ReportedGroup>);
 
@@ -23,6 +26,8 @@ pub struct GroupRestarts(VecMap<Arc<str>, ReportedGroup>);
 struct ReportedGroup {
     last_coordinator: Option<HostId>,
     last_epoch: i32,
+    /// Whether the last report was of a consumer or streams group, and not of a classic one.
+    has_epochs: bool,
     members: BTreeSet<Arc<str>>,
 }
 
@@ -45,12 +50,17 @@ impl GroupRestarts {
             reported.last_coordinator.take_if(|last| *last == host);
             return None;
         }
+        let is_classic = matches!(event.data, EventData::Node(Observation::GroupAssigned { .. }));
+        let is_replaced = is_classic
+            && reported.has_epochs
+            && !members.iter().any(|member| reported.members.contains(*member));
         let known = reported.members.len();
         reported.members.extend(members.into_iter().cloned());
         let is_loaded = is_all && reported.last_coordinator != Some(host) && reported.members.len() > known;
-        let is_reset = epoch == 0 || (is_loaded && epoch <= reported.last_epoch);
+        let is_reset = epoch == 0 || ((is_loaded || is_replaced) && epoch <= reported.last_epoch);
         reported.last_coordinator = Some(host);
         reported.last_epoch = epoch;
+        reported.has_epochs = !is_classic;
         if is_reset { Some(group) } else { None }
     }
 }
