@@ -196,9 +196,11 @@ impl<'a> SiteLog<'a> {
         }
     }
 
-    /// Returns whether compaction has removed the record at this offset.
+    /// Returns whether compaction has removed the record at this offset from any replica. Each replica has its
+    /// own cleaner, so the last leader may still have a record that an earlier one did not serve.
     pub fn is_compacted_at(self, offset: Offset) -> bool {
-        offset < self.compacted.end && self.value_at(offset).is_none()
+        let is_gone_at_end = offset < self.compacted.end && self.value_at(offset).is_none();
+        is_gone_at_end || self.compacted.next_retained(offset) > offset
     }
 
     /// Returns when the log start offset passed this offset, or else when the log was deleted.
