@@ -177,7 +177,33 @@ impl Model {
             }
         }
         self.record_evidence(event, Some(index), description);
+        if let Some(before) = &before {
+            self.track_directories(index, before, state);
+        }
         step.partition = Some(PartitionStep { log: index, before, last_leader, election });
+    }
+
+    /// Notes the replica whose new log directory a change shows to be in the metadata: the one that it elects,
+    /// or the only one that has a directory to report if nothing else changes (AssignReplicasToDirs).
+    fn track_directories(&mut self, index: usize, before: &PartitionSnapshot, state: &PartitionSnapshot) {
+        let replicas = self.logs[index].replicas.iter();
+        let stale: Vec<HostId> =
+            replicas.filter(|(_, replica)| replica.has_stale_directory).map(|(host, _)| *host).collect();
+        if stale.is_empty() {
+            return;
+        }
+        let elected = state.leader.filter(|_| state.leader != before.leader);
+        let elected = elected.and_then(|leader| self.host_of(leader));
+        let is_assignment =
+            *state == PartitionSnapshot { partition_epoch: state.partition_epoch, ..before.clone() };
+        for &host in &stale {
+            let is_registered =
+                self.node_of(host).is_some_and(|node| !self.cluster.has_stale_registration(node));
+            let has_reported = is_assignment && is_registered && stale.len() == 1;
+            if has_reported || elected == Some(host) {
+                self.logs[index].replica_mut(host).has_stale_directory = false;
+            }
+        }
     }
 
     /// Marks the partitions that have no leader when eligible leader replicas are enabled. The controller
@@ -311,6 +337,7 @@ impl Model {
             replica.power_loss = Some((event.event, event.at));
             replica.flushed = 0;
             replica.was_wiped = true;
+            replica.has_stale_directory = !self.cluster.is_zookeeper_mode();
         }
     }
 
@@ -328,6 +355,7 @@ impl Model {
                 let is_incomplete = replica.lost.is_some() || replica.power_loss.is_some();
                 replica.is_damaged &= is_incomplete;
                 replica.is_disk_replaced = is_wipe || replica.is_disk_replaced && is_incomplete;
+                replica.has_stale_directory |= is_wipe && !self.cluster.is_zookeeper_mode();
                 replica.power_loss = Some((event.event, event.at));
             }
             if is_wipe {

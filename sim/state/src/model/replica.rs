@@ -47,6 +47,10 @@ pub struct Replica {
     pub is_closed: bool,
     /// Whether the disk of the replica's log directory alone was ever replaced.
     pub was_wiped: bool,
+    /// Whether the metadata may still place the replica on a disk that was replaced. The controller does not
+    /// elect it until its broker has reported the new log directory, even if it is in the ISR (KIP-858,
+    /// `LeaderAcceptor`).
+    pub has_stale_directory: bool,
     /// The replica's content before each truncation since its last power loss.
     pub before_truncations: Vec<HashChain>,
     /// The records lost in the last power loss, until they are re-fetched.

@@ -59,7 +59,7 @@ fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
     let replica = model.replica_on(log, node);
     model.is_serving(node)
         && model.cluster().broker(node).is_some_and(|broker| !broker.is_shutting_down)
-        && replica.is_some_and(|replica| !replica.is_offline)
+        && replica.is_some_and(|replica| !replica.is_offline && !replica.has_stale_directory)
 }
 
 /// Returns the replica that should have been elected in place of a new leader.

@@ -177,7 +177,9 @@ fn check_successor(model: &Model, change: &PartitionStep, current: &PartitionSna
         // The model knows the log directories of the current process only.
         let is_online = !model.cluster().has_stale_registration(member)
             && !model.is_offline(model.log(change.log), member);
-        if member != removed && is_active && is_online {
+        let replica = model.replica_on(model.log(change.log), member);
+        let has_stale_directory = replica.is_some_and(|replica| replica.has_stale_directory);
+        if member != removed && is_active && is_online && !has_stale_directory {
             return Some(format!(
                 "leader {removed} has no successor, expected broker {member}, which is in the ISR and unfenced"
             ));
