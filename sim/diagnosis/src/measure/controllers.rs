@@ -15,8 +15,10 @@ const MIN_OUTAGE: Duration = Duration::from_secs(5);
 /// The outages so far, in order of time.
 #[derive(Debug, Default)]
 pub struct ControllerMeter {
-    /// The last controller that became active, until it resigns or stops.
-    active: Option<HostId>,
+    /// The last KRaft controller that became active, until it resigns or stops.
+    kraft: Option<HostId>,
+    /// The same for ZooKeeper mode. During a migration, both are active, and one of them has the valid metadata.
+    zookeeper: Option<HostId>,
     has_had_controller: bool,
     current: Option<ControllerOutage>,
     outages: Vec<ControllerOutage>,
@@ -27,14 +29,21 @@ impl ControllerMeter {
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         match &event.data {
             EventData::Node(Observation::ControllerActive { active: true, .. }) => {
-                self.active = event.host;
+                if event.host.is_some_and(|host| model.cluster().is_zookeeper_broker(host)) {
+                    self.zookeeper = event.host;
+                } else {
+                    self.kraft = event.host;
+                }
                 self.has_had_controller = true;
             }
             EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => return,
             EventData::Node(Observation::ControllerActive { .. })
             | EventData::World(WorldEvent::Stopped { .. }) => {
-                self.active.take_if(|host| Some(*host) == event.host);
+                self.kraft.take_if(|host| Some(*host) == event.host);
+                self.zookeeper.take_if(|host| Some(*host) == event.host);
             }
+            // The commit of the copied metadata hands the cluster over to the quorum.
+            EventData::Node(Observation::MetadataCommitted { .. }) if model.cluster().migrates() => {}
             EventData::World(WorldEvent::Started { .. } | WorldEvent::Paused | WorldEvent::Resumed) => {}
             _ => return,
         }
@@ -42,7 +51,8 @@ impl ControllerMeter {
             return;
         }
         let lacks_majority = quorum_without_majority(model).is_some();
-        if lacks_majority || !self.active.is_some_and(|host| model.is_running(host)) {
+        let active = if model.cluster().is_zookeeper_mode() { self.zookeeper } else { self.kraft };
+        if lacks_majority || !active.is_some_and(|host| model.is_running(host)) {
             let outage =
                 self.current.get_or_insert(ControllerOutage { from_us: event.at.0, ..Default::default() });
             outage.lacked_majority |= lacks_majority;
