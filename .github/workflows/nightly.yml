@@ -15,8 +15,15 @@ jobs:
     env:
       NIGHTLY_PART: ${{ inputs.part }}
       CHROMIUM: /usr/bin/google-chrome
+      KSQLDB_CHECKOUT: ${{ github.workspace }}/target/ksqldb
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/checkout@v4
+        with:
+          repository: confluentinc/ksql
+          ref: 354e3d1c2d217dc846460ea757f62278586ec61a
+          sparse-checkout: ksqldb-functional-tests/src/test/resources/query-validation-tests
+          path: target/ksqldb
       - uses: actions/setup-go@v5
         with: { go-version-file: sim/interop/kafka/franz-go/go.mod, cache: false }
       - uses: actions/setup-java@v4
@@ -31,5 +38,5 @@ jobs:
           name: nightly-out
           path: |
             target/nightly-out/seeds
-            target/nightly-out/soak*
-            target/nightly-out/skipping
+            target/nightly-out/random-scenarios
+            target/nightly-out/skipping*
