@@ -16,7 +16,8 @@ check_init() { # The scenario that `init` derives from the running cluster is in
 }
 
 echo "-- without faults"
-run_clients fault-free "${cluster[@]}" --set 'expect.accept=["aborted"]' || failed=1
+# The clients abort transactions, and send records that are too large.
+run_clients fault-free "${cluster[@]}" --set 'expect.accept=["aborted", "failed"]' || failed=1
 echo "-- with faults"
 run_clients storm "$interop/clients/zookeeper-storm.toml" --set "params.clients=hw(storm/0) >= ${#clients[@]}" || failed=1
 echo "-- with a data directory"

@@ -41,9 +41,9 @@ def serve(kafkasim, scenario, on_log_line):
         server.wait()
 
 
-def replay(kafkasim, scenario):
+def replay(kafkasim, scenario, seed=1):
     """Simulates a scenario. Returns its trace, its request log, and its summary if a check failed."""
-    command = [kafkasim, "replay", scenario, "--trace", "debug"]
+    command = [kafkasim, "replay", f"{scenario}:{seed}", "--trace", "debug"]
     done = subprocess.run(command, capture_output=True, text=True, env=os.environ | LOG)
     assert done.stdout, done.stderr[-2000:]
     failure = re.search(r"^\W*FAIL.*(\n.*){0,8}", done.stdout, re.MULTILINE)

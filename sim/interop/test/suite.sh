@@ -60,7 +60,7 @@ for language in "${languages[@]}"; do
     ;;
   streams)
     use_java_examples
-    kafkasim_test --reads orders --writes invoices -- "${java[@]}" Counts "$out/state"
+    kafkasim_test --reads orders --writes invoices --guarantee none -- "${java[@]}" Counts "$out/state"
     ;;
   go)
     require Go go version

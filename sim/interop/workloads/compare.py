@@ -14,6 +14,7 @@ from outcome import Observer, is_alike
 
 CASES = tomllib.loads(Path(__file__).with_name("cases.toml").read_text())
 DEFAULTS = CASES.pop("defaults")
+SEEDS = range(1, 6)
 
 
 def flat(table, prefix=""):
@@ -50,19 +51,25 @@ def mismatches(case, measured, simulated):
 
 
 def compare(args, name):
-    """Returns whether a case passed. Real clients depend on timing, so it has several attempts."""
+    """Returns whether one of librdkafka's attempts has the outcome of one of the seeds. Both sides depend on timing."""
     case, path = CASES[name], args.logs / name
     scenario, end = scenario_of(name, case), float(case["seconds"])
     write_toml(path.with_suffix(".toml"), scenario)
-    trace, _, failure = replay(args.kafkasim, path.with_suffix(".toml"))
-    path.with_suffix(".simulated").write_text(trace)
+    simulated, violations = [], []
+    for seed in SEEDS:
+        trace, _, failure = replay(args.kafkasim, path.with_suffix(".toml"), seed)
+        path.with_suffix(f".simulated-{seed}").write_text(trace)
+        simulated.append(Observer(trace, end).outcome())
+        if failure:
+            violations.append(f"seed {seed}: expected no violation, saw {failure}")
     for _ in range(max(args.attempts, 1)):
         if args.attempts:
             path.with_suffix(".real").write_text(real.run(args.kafkasim, path.with_suffix(".served.toml"), scenario, end))
         measured = Observer(path.with_suffix(".real").read_text(), end).outcome()
-        if not (wrong := mismatches(case, measured, Observer(trace, end).outcome())):
+        wrong = min((mismatches(case, measured, outcome) for outcome in simulated), key=len)
+        if not wrong:
             break
-    wrong += [f"expected no violation, saw {failure}"] if failure else []
+    wrong += violations
     seen = ", ".join(f"{key} {value}" for key, value in measured.items() if value)
     print("\n    ".join([f"{'FAIL' if wrong else 'ok  '} {name}: {seen}", *wrong]) + "\n", end="", flush=True)
     return not wrong

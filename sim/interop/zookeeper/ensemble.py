@@ -24,6 +24,8 @@ SERVERS = range(3)
 CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = 22181, 22281, 22381
 TOLERANCE_S = 2
 """How far a real median may lie outside the simulated range: one tick."""
+ROUNDS_IF_DIFFERENT = 3
+"""One real run can be an outlier: the clients choose their servers at random, and their pings have the same phase."""
 
 Case = collections.namedtuple("Case", "name hits_leader signal seconds")
 CASES = [
@@ -195,6 +197,8 @@ def main():
         for case in CASES:
             real = [ensemble.measure(case) for _ in range(options.rounds)]
             simulated = [simulate(options.kafkasim, home, case, seed + 1) for seed in range(options.seeds)]
+            while len(real) < ROUNDS_IF_DIFFERENT and any(differences(case, real, simulated)):
+                real.append(ensemble.measure(case))
             for name, side, runs in [(case.name, "real", real), ("", "simulated", simulated)]:
                 if runs:
                     print(f"| {name} | {side} | {cells(runs)} |", flush=True)

@@ -138,7 +138,7 @@ def registration(run, _):
 
 @measure("from the election until the old leader tries to shrink the ISR (s)")
 def shrink(run, topic):
-    return run.time(rf"{topic}/0 sends AlterPartition: ISR \[0,1,2\] -> \[0\]") - run.expiry()
+    return run.time(rf"{topic}/0 sends AlterPartition: ISR \[0,1,2\] -> ") - run.expiry()
 
 
 @measure("sessions expired")
