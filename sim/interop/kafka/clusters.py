@@ -124,8 +124,8 @@ def kafka_with_listeners(jars, protocols, config):
 
 @contextlib.contextmanager
 def ours(kafkasim, brokers="--brokers=2", *options, config={}):
-    """The port of broker 0."""
+    """The port of broker 0. With regular timing, ties are broken by name and not by the seed."""
     config = [f"--set=broker.config.{name}={value}" for name, value in (CONFIG | config).items()]
-    command = [kafkasim, "serve", brokers, "--set=cluster.mode=combined", "--port=0", *options, *config]
+    command = [kafkasim, "serve", brokers, "--set=cluster.mode=combined", "--set=timing=regular", "--port=0", *options, *config]
     with running(command, stdout=subprocess.PIPE) as server:
         yield int(server.stdout.readline().split(",")[0].rsplit(":", 1)[1])
