@@ -31,6 +31,13 @@ pub struct ClusterSettings {
     pub metadata_max_age: Duration,
     /// `None` for `metadata.recovery.strategy=none`.
     pub rebootstrap: Option<Rebootstrap>,
+    /// Whether a disconnect can count as a failed metadata refresh, as in the Java producer. The client then tries
+    /// about one broker for each retry backoff. Unless it has other requests for every broker, it finds all of them
+    /// in reconnect backoff, and rebootstraps, only by chance.
+    ///
+    /// Differs from Kafka: Java's consumer has this rule too. Ours does not, because its metadata refresh does not see
+    /// the connections of its other parts, so it may rebootstrap sooner.
+    pub disconnect_fails_refresh: bool,
 }
 
 impl ClusterSettings {
@@ -47,6 +54,7 @@ impl ClusterSettings {
             retry: config.retry(),
             metadata_max_age: config.metadata_max_age,
             rebootstrap: config.rebootstrap(),
+            disconnect_fails_refresh: false,
         }
     }
 }
@@ -87,6 +95,7 @@ pub struct ClusterClient<T> {
     metadata: Metadata,
     metadata_mode: MetadataMode,
     rebootstrap: Option<Rebootstrap>,
+    disconnect_fails_refresh: bool,
     /// The last [`HistoryEvent::BrokersKnown`].
     known_brokers: Vec<NodeId>,
     /// Whether the history says that the client knows brokers; `None` if it does not report that.
@@ -112,6 +121,7 @@ impl<T> ClusterClient<T> {
             metadata,
             metadata_mode: MetadataMode::Standalone,
             rebootstrap: settings.rebootstrap,
+            disconnect_fails_refresh: settings.disconnect_fails_refresh,
             known_brokers: Vec::new(),
             reported_brokers: None,
             rng,
@@ -330,7 +340,7 @@ impl<T> ClusterClient<T> {
                 NetworkEvent::Finished { tag: Tag::Metadata, result, .. } => {
                     self.on_metadata(result, now, out);
                 }
-                NetworkEvent::Disconnected { .. } => self.metadata.request_update(),
+                NetworkEvent::Disconnected { .. } => self.on_disconnect(now),
             }
         }
         if self.metadata.broker_count() > 0 {
@@ -338,6 +348,13 @@ impl<T> ClusterClient<T> {
         }
         self.refresh(now, out);
         responses
+    }
+
+    fn on_disconnect(&mut self, now: Instant) {
+        if self.disconnect_fails_refresh && self.is_refresh_due(now) {
+            self.metadata.on_disconnect_while_due(now, &mut self.rng);
+        }
+        self.metadata.request_update();
     }
 
     fn on_metadata(&mut self, result: Result<Response, RequestFailure>, now: Instant, out: &mut Outputs) {
@@ -356,7 +373,7 @@ impl<T> ClusterClient<T> {
     /// Sends a Metadata request if a refresh is due.
     pub fn refresh(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        if self.next_refresh().is_none_or(|at| at > now) {
+        if !self.is_refresh_due(now) {
             return;
         }
         self.rebootstrap_if_needed(now);
@@ -387,6 +404,10 @@ impl<T> ClusterClient<T> {
     /// See [`Network::idle_timers`].
     pub fn idle_timers(&mut self, heartbeats_to: Option<NodeId>, idle: &mut IdleTimers) {
         self.network.idle_timers(heartbeats_to, idle);
+    }
+
+    fn is_refresh_due(&self, now: Instant) -> bool {
+        self.next_refresh().is_some_and(|at| at <= now)
     }
 
     fn next_refresh(&self) -> Option<Instant> {

@@ -126,6 +126,8 @@ pub struct Metadata {
     is_in_flight: bool,
     attempts: u32,
     not_before: Instant,
+    /// When the last refresh succeeded or failed.
+    backoff_start: Instant,
     /// When the last response is older than `metadata.max.age.ms`.
     expires_at: Instant,
     /// Since when a refresh has been due without a response.
@@ -151,6 +153,7 @@ impl Metadata {
             is_in_flight: false,
             attempts: 0,
             not_before: Instant::ZERO,
+            backoff_start: Instant::ZERO,
             expires_at: Instant::ZERO,
             waiting_since: None,
             version: 0,
@@ -174,6 +177,7 @@ impl Metadata {
             self.wanted.insert(topic.clone());
             self.needs_update = true;
             self.not_before = Instant::ZERO;
+            self.backoff_start = Instant::ZERO;
         }
     }
 
@@ -277,6 +281,15 @@ impl Metadata {
         self.is_in_flight = false;
         self.needs_update = true;
         self.back_off(now, rng);
+    }
+
+    /// Counts a disconnect as a failure of the refresh that is due, as Java's `DefaultMetadataUpdater` does. That
+    /// draws the jitter of the backoff again, so the refresh may turn out not to be due yet.
+    pub fn on_disconnect_while_due(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
+        self.draw_backoff(rng);
+        if self.not_before <= now {
+            self.on_failure(now, rng);
+        }
     }
 
     /// Notes that a refresh is due. Returns whether it has been for `limit`, and then starts that time again.
@@ -412,6 +425,11 @@ impl Metadata {
 
     fn back_off(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
         self.attempts = if self.needs_update { self.attempts.saturating_add(1) } else { 1 };
-        self.not_before = now + self.backoff.after(self.attempts, rng);
+        self.backoff_start = now;
+        self.draw_backoff(rng);
+    }
+
+    fn draw_backoff(&mut self, rng: &mut ChaCha8Rng) {
+        self.not_before = self.backoff_start + self.backoff.after(self.attempts, rng);
     }
 }

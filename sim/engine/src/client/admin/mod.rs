@@ -41,5 +41,6 @@ fn cluster_settings(config: &AdminConfig, name: &str) -> ClusterSettings {
         retry: config.retry(),
         metadata_max_age: config.metadata_max_age,
         rebootstrap: Some(plan::config::Rebootstrap::ADMIN),
+        disconnect_fails_refresh: false,
     }
 }

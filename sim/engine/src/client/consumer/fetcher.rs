@@ -432,6 +432,7 @@ impl ClusterSettings {
             retry: config.retry(),
             metadata_max_age: config.metadata_max_age,
             rebootstrap: config.rebootstrap(),
+            disconnect_fails_refresh: false,
         }
     }
 }

@@ -132,6 +132,7 @@ impl Producer {
             retry,
             metadata_max_age: config.metadata_max_age,
             rebootstrap: config.rebootstrap(),
+            disconnect_fails_refresh: config.is_java(),
         };
         let batch_size = config.batch_size as usize;
         let mut cluster = ClusterClient::new(settings, bootstrap, seed);
