@@ -132,7 +132,9 @@ fn drive_detects_lost_records() {
         name = "losing"
         cluster = { brokers = 1, controllers = 1, mode = "isolated" }
         controller.config.broker.session.timeout.ms = 3000
-        fault = [{ on = { point = "log.appended.leader", node = "broker(0)", nth = 100 }, crash = { target = "broker(0)", mode = "power" }, for = "1s" }]"#;
+        # A broker with a new disk may have to wait for the periodic election.
+        controller.config.leader.imbalance.check.interval.seconds = 1
+        fault = [{ on = { point = "log.appended.leader", node = "broker(0)", nth = 100 }, crash = { target = "broker(0)", mode = "wipe" }, for = "1s" }]"#;
     let load = r#"format = 1
         name = "load"
         topic = [{ name = "t" }]
