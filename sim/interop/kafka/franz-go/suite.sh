@@ -3,7 +3,8 @@
 require Go go version
 use_kafkasim
 here=$interop/kafka/franz-go
-coproc "$KAFKASIM" serve --port=0
+# One test sends a record that is too large.
+coproc "$KAFKASIM" serve --port=0 --set 'expect.accept=["failed"]'
 server=$COPROC_PID
 trap 'kill -9 "$server" 2>/dev/null || true' EXIT
 exec {said}<&"${COPROC[0]}"
@@ -18,6 +19,5 @@ go_test -skip "$first" "$@"
 
 # The checks of the cluster must have held too.
 kill -INT "$server"
-report=$(cat <&"$said")
-echo "$report"
-grep -q '^PASS' <<<"$report"
+cat <&"$said"
+wait "$server"
