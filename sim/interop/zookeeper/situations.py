@@ -55,6 +55,11 @@ def number(value):
     return f"{value:.3f}" if 0 < value < 0.05 else f"{value:.1f}" if isinstance(value, float) else str(value)
 
 
+def distance_from(value, others):
+    """Returns how far a value lies outside the range of the others; at most 0 if it lies within."""
+    return max(min(others) - value, value - max(others))
+
+
 def compare(measured, simulated):
     """Returns the two cells of a row, whether they agree, and whether they are close enough for a reason to explain the rest."""
     if isinstance(measured, str):
@@ -64,7 +69,7 @@ def compare(measured, simulated):
     median, least, most = statistics.median_low(simulated), min(simulated), max(simulated)
     spread = f" ({number(least)} to {number(most)})" * (number(least) != number(most))
     real = " to ".join(dict.fromkeys(map(str, (min(measured), max(measured)))))
-    distance = max(min(measured) - float(number(median)), float(number(median)) - max(measured))
+    distance = min(distance_from(float(number(median)), measured), distance_from(statistics.median(measured), simulated))
     return real, number(median) + spread, distance <= 0, distance <= max(MARGIN, max(measured) / 10)
 
 
