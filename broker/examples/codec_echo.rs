@@ -65,8 +65,8 @@ fn respond(case: &str) -> Result<Vec<String>, Box<dyn Error>> {
 
 fn apis() -> String {
     let ranges = wire::SUPPORTED.iter().map(|api_key| {
-        // Later versions do not have fields of their own in the structs; the `kafka` suite compares them.
-        (*api_key as i16, wire::versions(*api_key).0, wire::sent_version(*api_key))
+        let (lowest, highest) = wire::versions(*api_key);
+        (*api_key as i16, lowest, highest)
     });
     format!("{:?}", ranges.collect::<Vec<_>>())
 }

@@ -31,9 +31,10 @@ fn main() -> io::Result<()> {
     Ok(())
 }
 
-/// Compiles a C file to a shared library for the target.
+/// Compiles a C23 file to a shared library for the target.
 fn compile_library(source: &str, library: &Path) -> io::Result<()> {
-    let mut compiler = cc::Build::new().opt_level(2).debug(false).pic(true).get_compiler().to_command();
+    let mut compiler =
+        cc::Build::new().std("gnu2x").opt_level(2).debug(false).pic(true).get_compiler().to_command();
     let status = compiler.args(["-shared", "-s", source, "-ldl", "-pthread", "-o"]).arg(library).status()?;
     if status.success() {
         Ok(())

@@ -5,8 +5,7 @@ use super::elections::PartitionChangeBuilder;
 use super::{ControllerContext, ControllerResult};
 use crate::collections::VecMap;
 use crate::ids::{NodeId, TopicId, Uuid};
-use crate::metadata::{BrokerRegistrationChangeRecord, CORDONED_TAG, MetadataImage, MetadataRecord};
-use crate::records::FieldReader;
+use crate::metadata::{BrokerRegistrationChangeRecord, MetadataImage, MetadataRecord};
 use crate::wire::messages::assign_replicas_to_dirs_response::{DirectoryData, PartitionData, TopicData};
 use crate::wire::messages::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, BrokerHeartbeatRequest,
@@ -94,9 +93,7 @@ pub(super) fn heartbeat_records(
         records.extend(changes.map(MetadataRecord::from));
         records.push(BrokerRegistrationChangeRecord { log_dirs, ..unchanged() }.into());
     }
-    let cordoned = request.unknown_tagged_fields.get(&CORDONED_TAG);
-    let cordoned: Vec<Uuid> =
-        cordoned.and_then(|bytes| FieldReader::flexible(bytes).get().ok()).unwrap_or_default();
+    let cordoned = request.cordoned_log_dirs.clone().unwrap_or_default();
     if cordoned != broker.cordoned_log_dirs {
         records
             .push(BrokerRegistrationChangeRecord { cordoned_log_dirs: Some(cordoned), ..unchanged() }.into());

@@ -129,7 +129,7 @@ impl Harness {
 
     /// Returns the error code of the only partition in the only response since the last call.
     pub(super) fn committed(&mut self) -> Option<i16> {
-        match &self.responses.drain(..).collect::<Vec<_>>()[..] {
+        match &std::mem::take(&mut self.responses)[..] {
             [] => None,
             [Response::OffsetCommit(response)] => Some(response.topics[0].partitions[0].error_code),
             other => panic!("{other:?}"),

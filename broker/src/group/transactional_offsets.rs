@@ -126,7 +126,7 @@ fn as_plain(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     });
     OffsetCommitRequest::default()
         .with_group_id(request.group_id.clone())
-        .with_generation_id_or_member_epoch(request.generation_id)
+        .with_generation_id_or_member_epoch(request.generation_id_or_member_epoch)
         .with_member_id(request.member_id.clone())
         .with_group_instance_id(request.group_instance_id.clone())
         .with_topics(topics.collect())
@@ -174,7 +174,7 @@ mod tests {
         let request = TxnOffsetCommitRequest::default()
             .with_group_id(GroupId(text("g")))
             .with_producer_id(PRODUCER.into())
-            .with_generation_id(generation)
+            .with_generation_id_or_member_epoch(generation)
             .with_topics(vec![topic]);
         let to = harness.to(ApiKey::TxnOffsetCommit, 3);
         harness.call(|groups, context| groups.commit_offsets_in_transaction(to, &request, Ok(()), context));

@@ -46,8 +46,8 @@ pub use layers::{ConfigLayers, ConfigSource, EffectiveConfig};
 pub use migration::ZkMigrationState;
 pub use record::*;
 pub use registration::{
-    BrokerRegistration, CORDONED_TAG, Endpoint, LOST_DIR, LeaderRecoveryState, PartitionRegistration,
-    SupportedLevels, UNASSIGNED_DIR, listener_name,
+    BrokerRegistration, Endpoint, LOST_DIR, LeaderRecoveryState, PartitionRegistration, SupportedLevels,
+    UNASSIGNED_DIR, listener_name,
 };
 pub use snapshot::MetadataSnapshot;
 pub(crate) use snapshot::digest;

@@ -85,9 +85,6 @@ pub struct BrokerRegistration {
 pub const UNASSIGNED_DIR: Uuid = Uuid::from_u128(1);
 /// The directory id of a replica that is in an unknown offline directory (`DirectoryId.LOST`).
 pub const LOST_DIR: Uuid = Uuid::from_u128(2);
-/// The tag of `CordonedLogDirs` in a BrokerHeartbeat request. The Kafka 4.1 message definitions have no named
-/// field for it.
-pub const CORDONED_TAG: i32 = 1;
 
 impl BrokerRegistration {
     /// Returns whether the broker can serve a replica in this directory, as far as the metadata shows.

@@ -14,7 +14,6 @@ use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NodeId, TopicId, topic_name_error};
 use crate::io::Listener;
 use crate::metadata::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
-use crate::records::FieldReader;
 use crate::release::Coordination;
 use crate::rpc::ReplyTo;
 use crate::share::SHARE_STATE_TOPIC;
@@ -55,11 +54,9 @@ pub(super) fn check_expected_node(
     request: &ApiVersionsRequest,
     config: &NodeConfig,
 ) -> Result<(), ErrorCode> {
-    let Some(added) = request.unknown_tagged_fields.get(&wire::ADDED_FIELDS) else { return Ok(()) };
-    let mut fields = FieldReader::flexible(added);
-    match (fields.text(), fields.get()) {
-        (Ok(None), Ok(NO_NODE)) => Ok(()),
-        (Ok(Some(cluster)), Ok(node)) if node != NO_NODE => {
+    match (request.cluster_id.as_deref(), request.node_id) {
+        (None, NO_NODE) => Ok(()),
+        (Some(cluster), node) if node != NO_NODE => {
             let is_expected = cluster == config.cluster_id && node == config.node_id.0;
             if is_expected { Ok(()) } else { Err(ErrorCode::RebootstrapRequired) }
         }

@@ -188,7 +188,7 @@ fn describe(request: &Request, version: i16, broker: &BrokerRole, config: &NodeC
         Request::DescribeConfigs(body) => describe_configs(body, config, image).into(),
         Request::ListConfigResources(body) => list_config_resources(body, version, image).into(),
         Request::DescribeClientQuotas(body) => describe_client_quotas(body, &image.client_quotas).into(),
-        Request::DescribeLogDirs(body) => broker.replica.describe_log_dirs(body, version).into(),
+        Request::DescribeLogDirs(body) => broker.replica.describe_log_dirs(body).into(),
         Request::DescribeProducers(body) => describe_producers(body, &broker.replica, image).into(),
         Request::DescribeAcls(body) => describe_acls(body, image).into(),
         Request::DescribeUserScramCredentials(body) => describe_credentials(body, image).into(),

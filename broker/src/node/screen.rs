@@ -100,10 +100,12 @@ impl Node {
             access.restrict(response);
         }
         if wire::has_topic_ids(to.api_key, to.api_version) {
-            wire::rename_response_topics(response, &mut |name| {
+            wire::resolve_response_topics(response, &mut |name, id| {
                 let requested =
                     amendment.topic_ids.iter().find(|(topic, _)| topic == name).map(|(_, id)| *id);
-                requested.or_else(|| broker.image.topic_id(name)).map(wire::topic_id_field)
+                let Some(known) = requested.or_else(|| broker.image.topic_id(name)) else { return false };
+                *id = known;
+                true
             });
         }
         for refusal in amendment.refusals {
@@ -184,11 +186,11 @@ impl Amendment {
 
     fn replace_topic_ids(&mut self, to: ReplyTo, request: &mut Request, image: &MetadataImage) {
         if wire::has_topic_ids(to.api_key, to.api_version) {
-            wire::rename_request_topics(request, &mut |field| {
-                let topic = image.topic(&wire::topic_id_of(field)?)?;
-                let name = TopicName(text(&topic.name));
+            wire::resolve_request_topics(request, &mut |name, id| {
+                let Some(topic) = image.topic(id) else { return false };
+                *name = TopicName(text(&topic.name));
                 self.topic_ids.push((name.clone(), topic.id));
-                Some(name)
+                true
             });
         }
     }

@@ -340,12 +340,8 @@ impl ReplicaManager {
     }
 
     /// Handles a DescribeLogDirs request.
-    pub fn describe_log_dirs(
-        &self,
-        request: &DescribeLogDirsRequest,
-        version: i16,
-    ) -> DescribeLogDirsResponse {
-        log_dirs::describe(&self.partitions, &self.moves, request, version)
+    pub fn describe_log_dirs(&self, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+        log_dirs::describe(&self.partitions, &self.moves, request)
     }
 
     /// Returns the log directory ids to report to the controller.

@@ -12,7 +12,7 @@ use crate::wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use crate::wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
-use crate::wire::{ADDED_FIELDS, ApiKey, ErrorCode};
+use crate::wire::{ApiKey, ErrorCode};
 
 /// Appends the transaction markers. Returns the delayed response, which waits for their replication.
 pub(super) fn write_txn_markers(
@@ -45,9 +45,8 @@ fn is_of_earlier_transaction(
     key: &PartitionKey,
     partitions: &Partitions,
 ) -> bool {
-    let version = marker.unknown_tagged_fields.get(&ADDED_FIELDS).and_then(|fields| fields.first());
     let is_checked = partitions.config().release.max_version(ApiKey::WriteTxnMarkers) >= Some(2);
-    if !is_checked || version < Some(&2) || marker.producer_epoch == i16::MAX {
+    if !is_checked || marker.transaction_version < 2 || marker.producer_epoch == i16::MAX {
         return false;
     }
     let Some(partition) = partitions.get(key).filter(|partition| partition.is_leader()) else { return false };

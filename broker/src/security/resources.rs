@@ -188,10 +188,8 @@ fn take_topics(request: &mut Request, version: i16, is_denied: IsDenied<'_>) -> 
     let is_either =
         |name: &str, id: TopicId| is_denied(if id.is_nil() { Named(name) } else { Resource::Topic(id) });
     let has_ids = wire::has_topic_ids(request.api_key(), version);
-    let is_field = |name: &str| {
-        let topic_id = if has_ids { wire::topic_id_of(name) } else { None };
-        is_denied(topic_id.map_or(Named(name), Resource::Topic))
-    };
+    let is_by_version =
+        |name: &str, id: TopicId| is_denied(if has_ids { Resource::Topic(id) } else { Named(name) });
     if matches!(request, Request::Fetch(_)) && needs_cluster(request, version) {
         return None;
     }
@@ -210,31 +208,31 @@ fn take_topics(request: &mut Request, version: i16, is_denied: IsDenied<'_>) -> 
             topic.name.as_ref().is_some_and(|name| is_named(name))
                 || !topic.topic_id.is_nil() && is_denied(Resource::Topic(topic.topic_id))
         }),
-        Request::OffsetCommit(r) => take!(r.topics, |topic| is_field(&topic.name)),
-        Request::TxnOffsetCommit(r) => take!(r.topics, |topic| is_field(&topic.name)),
+        Request::OffsetCommit(r) => take!(r.topics, |topic| is_by_version(&topic.name, topic.topic_id)),
+        Request::TxnOffsetCommit(r) => take!(r.topics, |topic| is_by_version(&topic.name, topic.topic_id)),
         Request::AddPartitionsToTxn(r) => take!(r.v3_and_below_topics, |topic| is_named(&topic.name)),
         // The coordinator still reports the errors of the group.
         Request::OffsetDelete(r) => {
             take!(r.topics, |topic| is_named(&topic.name)).map(|denied| Denied { is_whole: false, ..denied })
         }
-        Request::OffsetFetch(r) => take_fetched_offsets(r, &is_field),
+        Request::OffsetFetch(r) => take_fetched_offsets(r, &is_by_version),
         _ => None,
     }
 }
 
 fn take_fetched_offsets(
     request: &mut OffsetFetchRequest,
-    is_denied: &dyn Fn(&str) -> bool,
+    is_denied: &dyn Fn(&str, TopicId) -> bool,
 ) -> Option<Denied> {
     let mut denied = request.clone();
     let mut count = 0;
     for (kept, taken) in request.topics.iter_mut().zip(&mut denied.topics) {
-        *taken = kept.extract_if(.., |topic| is_denied(&topic.name)).collect();
+        *taken = kept.extract_if(.., |topic| is_denied(&topic.name, TopicId::nil())).collect();
         count += taken.len();
     }
     for (group, part) in request.groups.iter_mut().zip(&mut denied.groups) {
         for (kept, taken) in group.topics.iter_mut().zip(&mut part.topics) {
-            *taken = kept.extract_if(.., |topic| is_denied(&topic.name)).collect();
+            *taken = kept.extract_if(.., |topic| is_denied(&topic.name, topic.topic_id)).collect();
             count += taken.len();
         }
     }

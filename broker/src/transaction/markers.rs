@@ -6,8 +6,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::metadata::{ProducerIdAndEpoch, TransactionMetadata};
 use super::state::TransactionState;
 use crate::collections::{VecMap, VecSet};
@@ -22,7 +20,7 @@ use crate::trace::Observation;
 use crate::wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use crate::wire::messages::write_txn_markers_response::WritableTxnMarkerResult;
 use crate::wire::messages::{TopicName, WriteTxnMarkersRequest};
-use crate::wire::{ADDED_FIELDS, ErrorCode, NO_ERROR, Response, StrBytes};
+use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 
 /// The backoff after a failed WriteTxnMarkers request or a failed append.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -276,9 +274,8 @@ impl PreparedTransaction {
                 ),
             }
         }
-        let transaction_version = self.ends_with_bump.then(|| (ADDED_FIELDS, Bytes::from_static(&[2])));
         WritableTxnMarker::default()
-            .with_unknown_tagged_fields(transaction_version.into_iter().collect())
+            .with_transaction_version(if self.ends_with_bump { 2 } else { 0 })
             .with_producer_id(self.producer.id.into())
             .with_producer_epoch(self.producer.epoch)
             .with_transaction_result(self.is_commit)

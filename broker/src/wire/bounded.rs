@@ -1,7 +1,7 @@
 //! Decoding of messages whose array counts cannot be trusted.
 //!
-//! `kafka-protocol` reserves memory for the announced number of array elements before it reads them. A frame
-//! of twenty bytes could request hundreds of gigabytes, and a failed allocation aborts the process.
+//! `kafka-protocol` reserves memory for the announced number of array elements before it reads them, up to one
+//! element for each remaining byte. A large frame could request gigabytes, and a failed allocation aborts the process.
 //! [`BoundedBytes`] wraps the input, so that the decoder never sees a count larger than
 //! [`BoundedBytes::count_max`].
 //!

@@ -147,7 +147,10 @@ fn offset_commit(request: &OffsetCommitRequest, code: i16) -> OffsetCommitRespon
         let partitions = each(&topic.partitions, |partition| {
             failed.clone().with_partition_index(partition.partition_index)
         });
-        OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
+        OffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_topic_id(topic.topic_id)
+            .with_partitions(partitions)
     }))
 }
 
@@ -173,7 +176,10 @@ fn offset_fetch(request: &OffsetFetchRequest, error: ErrorCode) -> OffsetFetchRe
         response.with_topics(each(group.topics.as_deref().unwrap_or_default(), |topic| {
             let partitions =
                 each(&topic.partition_indexes, |index| failed.clone().with_partition_index(*index));
-            OffsetFetchResponseTopics::default().with_name(topic.name.clone()).with_partitions(partitions)
+            OffsetFetchResponseTopics::default()
+                .with_name(topic.name.clone())
+                .with_topic_id(topic.topic_id)
+                .with_partitions(partitions)
         }))
     }))
 }
@@ -197,6 +203,9 @@ fn txn_offset_commit(request: &TxnOffsetCommitRequest, code: i16) -> TxnOffsetCo
         let partitions = each(&topic.partitions, |partition| {
             failed.clone().with_partition_index(partition.partition_index)
         });
-        TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
+        TxnOffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_topic_id(topic.topic_id)
+            .with_partitions(partitions)
     }))
 }

@@ -6,7 +6,6 @@ use kafka_protocol::messages::{ApiVersionsResponse, RequestHeader, ResponseHeade
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use super::bounded::{BoundedBytes, Layout, decode_bounded};
-use super::newer::{NewerVersion, Part, Target, convert, newer_version};
 use super::{ApiKey, ErrorCode, Request, Response, capacity, versions};
 
 /// The request header version of flexible messages, whose requests and responses encode lengths as varints
@@ -63,45 +62,14 @@ fn layout(api_key: ApiKey, version: i16) -> Layout {
     if is_flexible { Layout::Flexible } else { Layout::Plain }
 }
 
-/// The functions that select the layout of a request and of a response.
-type Side = fn(NewerVersion) -> &'static [Part];
-const REQUEST: Side = |newer| newer.request;
-const RESPONSE: Side = |newer| newer.response;
-
-/// Decodes a message body with `decode`, which gets a version that the structs support.
+/// Decodes a message body with `decode`, without trusting its lengths.
 fn take_body<M>(
     api_key: ApiKey,
     version: i16,
-    side: Side,
     body: Bytes,
     decode: fn(ApiKey, i16, &mut BoundedBytes) -> Result<M, WireError>,
 ) -> Result<M, WireError> {
-    let (body, version) = match newer_version(api_key).filter(|newer| newer.version == version) {
-        Some(newer) => {
-            let older = convert(body, side(newer), Target::Older);
-            (older.map_err(|error| WireError::Malformed(error.to_string()))?, version - 1)
-        }
-        None => (body, version),
-    };
     Ok(decode_bounded(body, layout(api_key, version), |body| decode(api_key, version, body))?.0)
-}
-
-/// Appends a message body with `encode`, which gets a version that the structs support.
-fn put_body(
-    api_key: ApiKey,
-    version: i16,
-    side: Side,
-    out: &mut Vec<u8>,
-    encode: impl FnOnce(i16, &mut Vec<u8>) -> Result<(), WireError>,
-) -> Result<(), WireError> {
-    let Some(newer) = newer_version(api_key).filter(|newer| newer.version == version) else {
-        return encode(version, out);
-    };
-    let mut older = Vec::new();
-    encode(version - 1, &mut older)?;
-    let body = convert(older.into(), side(newer), Target::Newer);
-    out.put_slice(&body.map_err(|error| WireError::Unencodable(error.to_string()))?);
-    Ok(())
 }
 
 /// Decodes a request frame. Records and strings in the result are slices of `frame`. Trailing bytes after the
@@ -125,7 +93,7 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError>
     }
     let header = RequestHeader::decode(&mut body, api_key.request_header_version(version))
         .map_err(|e| WireError::Malformed(e.to_string()))?;
-    let request = take_body(api_key, version, REQUEST, body, Request::decode)?;
+    let request = take_body(api_key, version, body, Request::decode)?;
     let head = RequestHead { api_key, api_version: version, correlation_id, client_id: header.client_id };
     Ok((head, request))
 }
@@ -152,7 +120,7 @@ pub fn encode_request(
     header
         .encode(&mut out, api_key.request_header_version(version))
         .map_err(|e| WireError::Unencodable(e.to_string()))?;
-    put_body(api_key, version, REQUEST, &mut out, |version, out| request.encode(version, out))?;
+    request.encode(version, &mut out)?;
     Ok(seal(out))
 }
 
@@ -180,7 +148,7 @@ fn response_head(
 pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -> Result<Bytes, WireError> {
     let mut out =
         response_head(response.api_key(), version, correlation_id, capacity::of_response(response, version))?;
-    put_body(response.api_key(), version, RESPONSE, &mut out, |version, out| response.encode(version, out))?;
+    response.encode(version, &mut out)?;
     Ok(seal(out))
 }
 
@@ -191,7 +159,7 @@ pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -
 /// As for [`encode_response`].
 pub fn encode_body(response: &Response, version: i16) -> Result<Bytes, WireError> {
     let mut out = Vec::with_capacity(capacity::of_response(response, version));
-    put_body(response.api_key(), version, RESPONSE, &mut out, |version, out| response.encode(version, out))?;
+    response.encode(version, &mut out)?;
     Ok(out.into())
 }
 
@@ -217,7 +185,7 @@ pub fn decode_response(api_key: ApiKey, version: i16, frame: Bytes) -> Result<(i
     let mut body = strip_length(frame)?;
     let header = ResponseHeader::decode(&mut body, api_key.response_header_version(version))
         .map_err(|e| WireError::Malformed(e.to_string()))?;
-    Ok((header.correlation_id, take_body(api_key, version, RESPONSE, body, Response::decode)?))
+    Ok((header.correlation_id, take_body(api_key, version, body, Response::decode)?))
 }
 
 /// Encodes the response to an ApiVersions request of an unsupported version (KIP-511): UNSUPPORTED_VERSION

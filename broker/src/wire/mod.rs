@@ -1,6 +1,6 @@
 //! The Kafka wire protocol. A frame is a 4-byte length, a request or response header, and a message.
 //!
-//! Messages come from the `kafka-protocol` crate (Kafka 4.1 schemas). Only this module knows how they are
+//! Messages come from the `kafka-protocol` crate (Kafka 4.4 schemas). Only this module knows how they are
 //! framed and which of them the node supports. Record batches are opaque bytes here: see [`crate::log`].
 //!
 //! | item | purpose |
@@ -10,10 +10,9 @@
 //! | [`encode_request`], [`decode_response`] | the client side |
 //! | [`error_response()`] | the response that rejects a whole request |
 //! | `versioned.rs` | embedded messages: the consumer protocol's subscriptions and assignments |
-//! | [`streams`] | the messages of streams groups, which that crate lacks |
-//! | [`share`] | the messages of share groups, of which it lacks the newest versions |
-//! | [`control`] | the controller's requests in ZooKeeper mode, which that crate lacks too |
-//! | `newer.rs`, `topic_ids.rs` | the versions of Kafka 4.4 that that crate lacks |
+//! | [`streams`], [`share`] | the messages of streams and share groups, with the broker's own types |
+//! | [`control`] | the controller's requests in ZooKeeper mode, which that crate lacks |
+//! | `topic_ids.rs` | the offset requests that have topic ids in place of names |
 //! | `body.rs` | a common interface for encoding and decoding all messages |
 //! | `bounded.rs` | protection against large allocations from false lengths |
 //! | `capacity.rs` | the size of the buffer for a message |
@@ -29,7 +28,6 @@ pub mod control;
 mod error_response;
 mod first_error;
 mod frame;
-mod newer;
 mod operations;
 pub mod share;
 pub mod streams;
@@ -46,11 +44,8 @@ pub use frame::{
 pub use kafka_protocol::error::ResponseError as ErrorCode;
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol::StrBytes;
-pub use newer::ADDED_FIELDS;
 pub use operations::Operations;
-pub use topic_ids::{
-    has_topic_ids, rename_request_topics, rename_response_topics, topic_id_field, topic_id_of,
-};
+pub use topic_ids::{has_topic_ids, resolve_request_topics, resolve_response_topics};
 pub use versioned::{decode_versioned, encode_versioned};
 
 use crate::io::Listener;
@@ -85,18 +80,15 @@ pub fn size_of(message: &impl Encodable, version: i16) -> usize {
     message.compute_size(version).unwrap_or(0)
 }
 
-/// Returns the lowest and the highest supported version of an API.
-pub fn versions(api_key: ApiKey) -> (i16, i16) {
-    let (min, max) = versions_of_structs(api_key);
-    (min, newer::newer_version(api_key).map_or(max, |newer| newer.version))
-}
-
-/// Returns the version of an API that simulated clients and brokers send: the highest one of Kafka 4.1, or of 4.4
-/// for share groups.
+/// Returns the version of an API that simulated clients and brokers send: the highest, with few exceptions.
 pub fn sent_version(api_key: ApiKey) -> i16 {
     match api_key {
+        // The last versions with topic names.
+        ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,
+        ApiKey::TxnOffsetCommit => 5,
+        // The simulated members have no topology description (KIP-1331).
         ApiKey::StreamsGroupHeartbeat | ApiKey::StreamsGroupDescribe => 0,
-        _ => versions_of_structs(api_key).1,
+        _ => versions(api_key).1,
     }
 }
 
@@ -172,8 +164,8 @@ macro_rules! apis {
             }
         }
 
-        /// Returns the lowest and the highest version that the structs of an API can encode.
-        fn versions_of_structs(api_key: ApiKey) -> (i16, i16) {
+        /// Returns the lowest and the highest supported version of an API.
+        pub fn versions(api_key: ApiKey) -> (i16, i16) {
             let (request, response) = match api_key {
                 $(ApiKey::$name => (<$request as Body>::SUPPORTED_VERSIONS, <$response as Body>::SUPPORTED_VERSIONS)),+
             };

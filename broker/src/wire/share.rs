@@ -1,5 +1,5 @@
-//! The messages of share groups (KIP-932), in the versions of Kafka 4.4. `kafka-protocol` lacks those with acquire
-//! modes (KIP-1206), renewal (KIP-1222) and lag (KIP-1226).
+//! The messages of share groups (KIP-932), in the versions of Kafka 4.4: with acquire modes (KIP-1206),
+//! renewal (KIP-1222) and lag (KIP-1226). The share coordinator also writes some of these structs to its log.
 //!
 //! Differs from Kafka: the responses of share groups have no error messages, so tools print the standard text
 //! of an error.

@@ -1,58 +1,49 @@
 //! The versions of OffsetCommit, OffsetFetch and TxnOffsetCommit that name topics by id (KIP-848, KIP-1319).
-//! Their structs have no field for the id, so `name` holds it as text.
 
 use super::messages::TopicName;
-use super::newer::newer_version;
-use super::{ApiKey, Request, Response, StrBytes};
+use super::{ApiKey, Request, Response};
 use crate::ids::TopicId;
 
-/// Returns whether, in this version of an API, the `name` of each topic holds a topic id.
+/// Returns whether this version of one of the three APIs has topic ids in place of names.
 pub fn has_topic_ids(api_key: ApiKey, version: i16) -> bool {
-    matches!(api_key, ApiKey::OffsetCommit | ApiKey::OffsetFetch | ApiKey::TxnOffsetCommit)
-        && newer_version(api_key).is_some_and(|newer| version >= newer.version)
+    match api_key {
+        ApiKey::OffsetCommit | ApiKey::OffsetFetch => version >= 10,
+        ApiKey::TxnOffsetCommit => version >= 6,
+        _ => false,
+    }
 }
 
-/// Returns the topic id that a `name` field holds.
-pub fn topic_id_of(name: &str) -> Option<TopicId> {
-    TopicId::try_parse(name).ok()
-}
+/// A function that may set the name or the id of a topic, and returns `false` to remove the topic.
+type Resolve<'a> = &'a mut dyn FnMut(&mut TopicName, &mut TopicId) -> bool;
 
-/// Returns the `name` field that holds a topic id.
-pub fn topic_id_field(id: TopicId) -> TopicName {
-    TopicName(StrBytes::from_string(id.to_string()))
-}
-
-/// A function that maps the `name` of a topic to another one, or to `None` to remove the topic.
-type Rename<'a> = &'a mut dyn FnMut(&TopicName) -> Option<TopicName>;
-
-macro_rules! rename {
-    ($topics:expr, $rename:ident) => {
-        $topics.retain_mut(|topic| $rename(&topic.name).map(|name| topic.name = name).is_some())
+macro_rules! resolve {
+    ($topics:expr, $resolve:ident) => {
+        $topics.retain_mut(|topic| $resolve(&mut topic.name, &mut topic.topic_id))
     };
 }
 
-/// Renames or removes each topic of a request of the three APIs. Other requests are left as they are.
-pub fn rename_request_topics(request: &mut Request, rename: Rename<'_>) {
+/// Resolves or removes each topic of a request of the three APIs. Other requests are left as they are.
+pub fn resolve_request_topics(request: &mut Request, resolve: Resolve<'_>) {
     match request {
-        Request::OffsetCommit(body) => rename!(body.topics, rename),
-        Request::TxnOffsetCommit(body) => rename!(body.topics, rename),
+        Request::OffsetCommit(body) => resolve!(body.topics, resolve),
+        Request::TxnOffsetCommit(body) => resolve!(body.topics, resolve),
         Request::OffsetFetch(body) => {
             for all in body.groups.iter_mut().flat_map(|group| &mut group.topics) {
-                rename!(all, rename);
+                resolve!(all, resolve);
             }
         }
         _ => {}
     }
 }
 
-/// Renames or removes each topic of a response of the three APIs. Other responses are left as they are.
-pub fn rename_response_topics(response: &mut Response, rename: Rename<'_>) {
+/// Resolves or removes each topic of a response of the three APIs. Other responses are left as they are.
+pub fn resolve_response_topics(response: &mut Response, resolve: Resolve<'_>) {
     match response {
-        Response::OffsetCommit(body) => rename!(body.topics, rename),
-        Response::TxnOffsetCommit(body) => rename!(body.topics, rename),
+        Response::OffsetCommit(body) => resolve!(body.topics, resolve),
+        Response::TxnOffsetCommit(body) => resolve!(body.topics, resolve),
         Response::OffsetFetch(body) => {
             for group in &mut body.groups {
-                rename!(group.topics, rename);
+                resolve!(group.topics, resolve);
             }
         }
         _ => {}

@@ -6,7 +6,7 @@ variables:
   GIT_SUBMODULE_STRATEGY: normal
 
 default:
-  image: rust:1.95
+  image: rust:1.100
   before_script:
     - export PATH="$CI_PROJECT_DIR/kit:$PATH"
 

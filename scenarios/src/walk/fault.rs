@@ -137,15 +137,14 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
             Trigger::When { condition: condition?, once: options.once, within: options.within }
         } else if let Some(entry) = at {
             Trigger::At { at: self.draw(&entry.node, Walk::duration)? }
-        } else if let Some(entry) = every {
+        } else {
+            let entry = every?;
             let every = self.draw(&entry.node, Walk::duration)?;
             if every.literals().contains(&&Micros(0)) {
                 self.bad_value(entry.node.span, "a period must be greater than 0");
                 return None;
             }
             Trigger::Every { every, jitter: options.jitter, count: options.count }
-        } else {
-            return None;
         };
         Some((trigger, span))
     }

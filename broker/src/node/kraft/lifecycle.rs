@@ -15,9 +15,8 @@ use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
 use crate::io::{ExitReason, Listener};
-use crate::metadata::{CORDONED_TAG, Endpoint};
+use crate::metadata::Endpoint;
 use crate::metrics::BrokerState;
-use crate::records::tagged;
 use crate::release::Release;
 use crate::replica::LogDirIds;
 use crate::rpc::{Call, CallResult, Caller, Outbox};
@@ -382,13 +381,13 @@ impl LifecycleManager {
     }
 
     fn heartbeat(&self, applied: Offset) -> Request {
-        let cordoned = tagged(&self.log_dirs.cordoned).map(|ids| (CORDONED_TAG, ids));
+        let cordoned = Some(self.log_dirs.cordoned.clone()).filter(|ids| !ids.is_empty());
         BrokerHeartbeatRequest::default()
             .with_broker_id(BrokerId(self.node_id.0))
             .with_broker_epoch(self.broker_epoch)
             .with_current_metadata_offset(applied)
             .with_offline_log_dirs(self.log_dirs.offline.clone())
-            .with_unknown_tagged_fields(cordoned.into_iter().collect())
+            .with_cordoned_log_dirs(cordoned)
             .with_want_fence(self.state == State::Recovery)
             .with_want_shut_down(self.state == State::ShuttingDown)
             .into()

@@ -8,10 +8,7 @@ use crate::wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use crate::wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
-use crate::wire::{ADDED_FIELDS, ErrorCode, NO_ERROR, StrBytes};
-
-/// The first version that reports whether a directory is cordoned (KIP-1066).
-const CORDONED_VERSION: i16 = 5;
+use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
 /// Returns the size in bytes of the requested logs, or of all logs, by log directory. An offline directory
 /// reports KAFKA_STORAGE_ERROR.
@@ -21,7 +18,6 @@ pub(in crate::replica) fn describe(
     partitions: &Partitions,
     moves: &LogDirMoves,
     request: &DescribeLogDirsRequest,
-    version: i16,
 ) -> DescribeLogDirsResponse {
     let is_requested = |partition: &TopicPartition| {
         let mut topics = request.topics.iter().flatten();
@@ -50,10 +46,8 @@ pub(in crate::replica) fn describe(
                 .with_name(TopicName(StrBytes::from_string(name)))
                 .with_partitions(partitions)
         };
-        let is_cordoned = version >= CORDONED_VERSION && dir.is_cordoned(partitions.config());
-        let added_fields = if is_cordoned { Some((ADDED_FIELDS, vec![1].into())) } else { None };
         DescribeLogDirsResult::default()
-            .with_unknown_tagged_fields(added_fields.into_iter().collect())
+            .with_is_cordoned(dir.is_cordoned(partitions.config()))
             .with_error_code(if dir.is_online { NO_ERROR } else { ErrorCode::KafkaStorageError.code() })
             .with_log_dir(StrBytes::from_string(dir.path.clone()))
             .with_topics(topics.into_iter().map(topic).collect())

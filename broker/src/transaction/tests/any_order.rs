@@ -144,7 +144,7 @@ impl World {
 
     /// Checks that every marker in flight matches a committed `Prepare*` record.
     fn check_markers(&self) {
-        let committed = self.harness.written().into_iter().take(self.harness.high_watermark).last();
+        let committed = self.harness.written().into_iter().take(self.harness.high_watermark).next_back();
         for call in &self.harness.calls {
             let Request::WriteTxnMarkers(request) = &call.request else { panic!("{call:?}") };
             let prepared =

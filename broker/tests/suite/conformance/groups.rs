@@ -18,7 +18,7 @@ use kafkasim_broker::wire::messages::offset_fetch_request::{
 };
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
-use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, topic_id_field};
+use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 use super::samples::{Fixture, TOPIC, topic_name};
 use super::versions::error_of;
@@ -184,23 +184,23 @@ fn committed_offsets_are_returned_in_every_version() {
 fn an_unknown_topic_id_fails_alone_and_all_offsets_are_listed_by_id() {
     let mut fixture = Fixture::new();
     let node = coordinator(&mut fixture);
-    let known = topic_id_field(fixture.topic_id);
-    let unknown = topic_id_field(TopicId::from_u128(7));
+    let known = fixture.topic_id;
+    let unknown = TopicId::from_u128(7);
     let mut request = commit(5);
-    request.topics = [&known, &unknown].map(|id| request.topics[0].clone().with_name(id.clone())).into();
+    request.topics = [known, unknown].map(|id| request.topics[0].clone().with_topic_id(id)).into();
     let Some(Response::OffsetCommit(done)) = fixture.call(node, Listener::Client, &request.into(), 10) else {
         panic!("no response")
     };
     let results: Vec<_> =
-        done.topics.iter().map(|topic| (&topic.name, topic.partitions[0].error_code)).collect();
-    assert_eq!(results, [(&known, NO_ERROR), (&unknown, ErrorCode::UnknownTopicId.code())]);
+        done.topics.iter().map(|topic| (topic.topic_id, topic.partitions[0].error_code)).collect();
+    assert_eq!(results, [(known, NO_ERROR), (unknown, ErrorCode::UnknownTopicId.code())]);
     let mut request = fetch(10);
     request.groups[0].topics = None;
     let Some(Response::OffsetFetch(all)) = fixture.call(node, Listener::Client, &request.into(), 10) else {
         panic!("no response")
     };
     let [topic] = &all.groups[0].topics[..] else { panic!("expected one topic: {all:?}") };
-    assert_eq!((&topic.name, topic.partitions[0].committed_offset), (&known, 5));
+    assert_eq!((topic.topic_id, topic.partitions[0].committed_offset), (known, 5));
 }
 
 #[test]

@@ -91,7 +91,11 @@ impl Fixture {
     /// Replaces the topic names of an offset request with the id of [`TOPIC`], if this version needs that.
     pub fn in_version(&self, mut request: Request, version: i16) -> Request {
         if wire::has_topic_ids(request.api_key(), version) {
-            wire::rename_request_topics(&mut request, &mut |_| Some(wire::topic_id_field(self.topic_id)));
+            wire::resolve_request_topics(&mut request, &mut |name, id| {
+                *name = TopicName::default();
+                *id = self.topic_id;
+                true
+            });
         }
         request
     }

@@ -15,7 +15,7 @@ use kafkasim_broker::wire::messages::txn_offset_commit_request::{
 };
 use kafkasim_broker::wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafkasim_broker::wire::messages::*;
-use kafkasim_broker::wire::{ADDED_FIELDS, ApiKey, ErrorCode, NO_ERROR, Request, Response};
+use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 use super::samples::{Fixture, TOPIC, produce_request, topic_name};
 use super::versions::error_of;
@@ -181,7 +181,7 @@ fn a_marker_in_the_epoch_of_the_open_transaction_is_rejected_at_version_2() {
             panic!("not a marker")
         };
         request.markers[0].producer_id = producer;
-        request.markers[0].unknown_tagged_fields.insert(ADDED_FIELDS, vec![transaction_version].into());
+        request.markers[0].transaction_version = transaction_version;
         let response = fixture.call(leader, Listener::Replication, &Request::WriteTxnMarkers(request), 2);
         let Some(Response::WriteTxnMarkers(response)) = response else { panic!("no response") };
         assert_eq!(response.markers[0].topics[0].partitions[0].error_code, expected);

@@ -249,11 +249,8 @@ fn api_versions_refuses_a_client_that_expects_another_node() {
         (Some(CLUSTER_ID), -1, Some(InvalidRequest)),
         (None, 0, Some(InvalidRequest)),
     ] {
-        let mut fields = kafkasim_broker::testing::FieldWriter::flexible();
-        fields.text(cluster);
-        fields.put(&NodeId(node));
         let request =
-            ApiVersionsRequest::default().with_unknown_tagged_field(wire::ADDED_FIELDS, fields.finish());
+            ApiVersionsRequest::default().with_cluster_id(cluster.map(Into::into)).with_node_id(node);
         let response = fixture.call(NodeId(0), Listener::Client, &request.into(), 5).expect("a response");
         assert_eq!(ErrorCode::try_from_code(error_of(&response)), error, "{cluster:?}, node {node}");
     }

@@ -90,7 +90,7 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
         eprint!("{file} is not written, because the imported settings cannot run together\n{remarks}\n");
     })?;
     let report = if args.no_run { None } else { Some(run(&source, &plan)) };
-    let directory = args.out.parent().filter(|parent| *parent != "").unwrap_or(Path::new("."));
+    let directory = args.out.parent().filter(|parent| !parent.is_empty()).unwrap_or(Path::new("."));
     write_atomically(
         directory,
         &args.out.file_name().unwrap_or_default().to_string_lossy(),

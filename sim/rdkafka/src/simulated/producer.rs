@@ -142,6 +142,7 @@ impl<C: ClientContext> FutureProducer<C> {
     }
 
     /// Sends a record and waits for its result. `queue_timeout` limits only the wait on a full queue.
+    #[expect(clippy::result_large_err, reason = "the signature of rdkafka")]
     pub async fn send<K, P, T>(&self, record: FutureRecord<'_, K, P>, queue_timeout: T) -> OwnedDeliveryResult
     where
         K: ToBytes + ?Sized,

@@ -75,7 +75,7 @@ impl Lineage {
         let counts_records =
             matches!(queries[..], [query] if query.joins.is_empty() && query.explode.is_empty());
         Lineage {
-            timestamps: vec![first..=last],
+            timestamps: vec![RangeInclusive::new(first, last)],
             counts_records,
             ..Lineage::up_to(topology, relation, topic)
         }

@@ -21,7 +21,8 @@ fn scenario(faults: &str) -> String {
 fn stages(out: &str) -> String {
     let words = out.split_once("- migration: ").map_or("", |(_, rest)| rest).split_whitespace();
     let words: Vec<_> = words.into_iter().collect();
-    let stages = words.chunks_exact(2).take_while(|pair| pair[1].starts_with(|c: char| c.is_ascii_digit()));
+    let stages =
+        words.as_chunks::<2>().0.iter().take_while(|pair| pair[1].starts_with(|c: char| c.is_ascii_digit()));
     stages.map(|pair| pair[0]).collect::<Vec<_>>().join(" ")
 }
 

@@ -40,9 +40,8 @@ pub(super) fn request(request: &Request, topics: &TopicNames) -> Option<AdminReq
 fn reset(commit: &OffsetCommitRequest, topics: &TopicNames) -> AdminRequest {
     let mut offsets = Vec::new();
     for topic in &commit.topics {
-        let name = topics.name_in(&topic.name).unwrap_or_else(|| topic.name.clone());
         for entry in &topic.partitions {
-            let partition = topics.partition(&name, topic.topic_id, entry.partition_index);
+            let partition = topics.partition(&topic.name, topic.topic_id, entry.partition_index);
             offsets.extend(partition.map(|partition| (partition, entry.committed_offset)));
         }
     }

@@ -61,7 +61,12 @@ impl Groups {
             }
             (Request::TxnOffsetCommit(request), Response::TxnOffsetCommit(response)) => {
                 let offsets = committed_in_transaction(request, response, topics);
-                let event = commit(client, &request.group_id, offsets.clone(), request.generation_id >= 0);
+                let event = commit(
+                    client,
+                    &request.group_id,
+                    offsets.clone(),
+                    request.generation_id_or_member_epoch >= 0,
+                );
                 self.0.entry(request.transactional_id.as_str().into()).or_default().extend(event);
                 let member = (!request.member_id.is_empty()).then(|| request.member_id.as_str().into());
                 let offsets =

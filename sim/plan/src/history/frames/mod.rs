@@ -40,9 +40,11 @@ impl TopicNames {
         Some(TopicPartition::new(topic, index))
     }
 
-    /// Returns the name of the topic whose id a `name` field holds: see [`wire::has_topic_ids`].
-    fn name_in(&self, field: &TopicName) -> Option<TopicName> {
-        Some(TopicName(StrBytes::from_string(self.0.get(&wire::topic_id_of(field)?)?.to_string())))
+    /// Sets `name` to that of the topic with this id. Returns `false` if the id is unknown.
+    fn resolve(&self, name: &mut TopicName, id: TopicId) -> bool {
+        let Some(known) = self.0.get(&id) else { return false };
+        *name = TopicName(StrBytes::from_string(known.to_string()));
+        true
     }
 }
 
@@ -201,8 +203,12 @@ impl FrameDecoder {
             }
             (Awaited::Group(mut request), Ok((_, mut response))) => {
                 if wire::has_topic_ids(api.0, api.1) {
-                    wire::rename_request_topics(&mut request, &mut |field| self.topics.name_in(field));
-                    wire::rename_response_topics(&mut response, &mut |field| self.topics.name_in(field));
+                    wire::resolve_request_topics(&mut request, &mut |name, id| {
+                        self.topics.resolve(name, *id)
+                    });
+                    wire::resolve_response_topics(&mut response, &mut |name, id| {
+                        self.topics.resolve(name, *id)
+                    });
                 }
                 let mut events = self.groups.on_response(&client, &request, &response, &self.topics);
                 for event in events.iter() {

@@ -88,7 +88,7 @@ impl Member {
     fn commit(&mut self, offset: i64) -> i16 {
         let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
         let id = super::client::topic(&mut self.stream, &name("orders")).topics[0].topic_id;
-        let topic = OffsetCommitRequestTopic::default().with_name(broker::wire::topic_id_field(id));
+        let topic = OffsetCommitRequestTopic::default().with_topic_id(id);
         let topic = topic.with_partitions(vec![partition]);
         let commit = OffsetCommitRequest::default().with_group_id(GROUP).with_topics(vec![topic]);
         let commit =

@@ -174,7 +174,7 @@ fn commit_request(
         .with_group_id(GroupId(text(&member.group)))
         .with_producer_id(id)
         .with_producer_epoch(epoch)
-        .with_generation_id(member.generation)
+        .with_generation_id_or_member_epoch(member.generation)
         .with_member_id(text(&member.member_id))
         .with_group_instance_id(member.instance_id.as_deref().map(text))
         .with_topics(topics.collect())

@@ -165,7 +165,10 @@ fn records_and_offsets_are_committed_together() {
     produced(&mut cluster, NO_ERROR);
     let received = offset_commit_request(&mut cluster);
     let Request::TxnOffsetCommit(request) = &received.request else { panic!("{received:?}") };
-    assert_eq!((request.generation_id, request.member_id.as_str(), received.broker), (6, "m", 3));
+    assert_eq!(
+        (request.generation_id_or_member_epoch, request.member_id.as_str(), received.broker),
+        (6, "m", 3)
+    );
     assert_eq!(request.topics[0].partitions[0].committed_offset, 17);
     assert!(outcomes(&cluster).is_empty());
     respond_to_offset_commit(&mut cluster, &received, NO_ERROR);
