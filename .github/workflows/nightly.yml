@@ -27,7 +27,11 @@ jobs:
       - uses: actions/setup-go@v5
         with: { go-version-file: sim/interop/kafka/franz-go/go.mod, cache: false }
       - uses: actions/setup-java@v4
-        with: { distribution: temurin, java-version: 17 }
+        with: { distribution: temurin, java-version: 25 }
+      - uses: actions/setup-node@v4
+        with: { node-version: 26 }
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.15" }
       - run: rustup toolchain install
       - run: cargo install --locked mdbook --version 0.5.2
       # Root lets the steps install Debian packages and create network namespaces. A skipped step fails the job.

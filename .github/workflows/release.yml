@@ -18,11 +18,11 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
-        with: { python-version: "3.12" }
+        with: { python-version: "3.15" }
       - run: rustup toolchain install
       - name: Build the wheel
         run: |
-          pip install 'maturin>=1.9,<2'
+          pip install 'maturin>=1.17,<2'
           maturin build --release --out dist
       - name: Test the wheel outside the checkout
         run: |

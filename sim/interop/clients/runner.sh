@@ -25,10 +25,7 @@ run_client() { # CLIENT [ARGUMENT...]
     java-3.9) command=("${java[@]}" -cp "$work/jars/zookeeper/*" "$interop/clients/java/Clients.java") ;;
     java-4.4) command=("${java[@]}" -cp "$work/jars/kafka/*" "$interop/clients/java/Clients.java") ;;
     java-share) command=("${java[@]}" -cp "$work/jars/kafka/*" "$interop/clients/java/ShareWorkers.java") ;;
-    kafkajs | platformatic)
-      command=("$scripts"/node_modules/node-linux-*/bin/node "$scripts/$1.mjs")
-      [ -x "${command[0]}" ] || command[0]=node
-      ;;
+    kafkajs | platformatic) command=(node "$scripts/$1.mjs") ;;
   esac
   timeout 180 "${command[@]}" "${@:2}" || { echo "FAILED  $1, with exit code $?" && return 1; }
 }

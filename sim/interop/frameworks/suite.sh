@@ -40,8 +40,7 @@ use_python_programs() { # sets python, an interpreter with the packages of pytho
 
 use_platformatic() { # sets node, the command of billing.mjs
   use_node frameworks/node
-  node=("$scripts"/node_modules/node-linux-*/bin/node "$scripts/billing.mjs")
-  [ -x "${node[0]}" ] || node[0]=node
+  node=(node "$scripts/billing.mjs")
 }
 
 use_postgresql() { # starts a server that ends with the case; exports PGHOST, PGPORT and PGUSER

@@ -2,7 +2,7 @@
 the segments on both disks must be equal, batch by batch and record by record, and so must searches by time. Then Kafka's
 DumpLogSegments reads our segments, and each broker starts on the partitions that the other one wrote.
 
-Usage: compare.py JARS KAFKASIM [SEEDS [FIRST_PORT]], with a JDK 17 and the packages of ../requirements.txt.
+Usage: compare.py JARS KAFKASIM [SEEDS [FIRST_PORT]], with a JDK 25 and the packages of ../requirements.txt.
 """
 
 import contextlib
