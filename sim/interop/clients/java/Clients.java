@@ -101,7 +101,8 @@ public class Clients {
     var replicas = List.of((leader + 1) % 3, leader);
     admin.alterPartitionReassignments(Map.of(partition, Optional.of(new NewPartitionReassignment(replicas)))).all().get();
     until("replicas", replicas, () -> partitions(topic).get(0).replicas().stream().map(Node::id).toList());
-    admin.electLeaders(ElectionType.PREFERRED, Set.of(partition)).all().get();
+    // Not `all()`, which fails if the controller's periodic election has come first.
+    admin.electLeaders(ElectionType.PREFERRED, Set.of(partition)).partitions().get();
     until("leader", replicas.get(0), () -> partitions(topic).get(0).leader().id());
     admin.deleteTopics(List.of(topic)).all().get();
     until("is listed", false, () -> admin.listTopics().names().get().contains(topic));
