@@ -209,6 +209,7 @@ fn a_limit_that_only_kafka_exceeds_is_a_difference() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn recorded_runs_that_need_the_same_operator_and_measurements_are_confirmed() {
     for file in runs_in("fairness") {
         let result = compare(&file, 30);

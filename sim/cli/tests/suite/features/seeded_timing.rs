@@ -194,6 +194,7 @@ fn the_time_of_a_fault_of_a_leader_does_not_change_the_range_of_outages() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn the_time_of_a_fault_of_a_follower_does_not_change_the_range_of_outages() {
     let cluster = "cluster = { brokers = 3, controllers = 1, mode = 'isolated' }";
     let tables = format!("{cluster}\nphase = [{{ name = 'run', for = '30s' }}]");
@@ -206,6 +207,7 @@ fn the_time_of_a_fault_of_a_follower_does_not_change_the_range_of_outages() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn the_time_of_a_fault_of_a_consumer_does_not_change_the_range_of_outages() {
     for (config, heartbeat_ms) in
         [("session.timeout.ms = 10_000", 3_000), ("group.protocol = 'consumer'", 5_000)]

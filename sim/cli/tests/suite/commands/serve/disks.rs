@@ -81,6 +81,7 @@ fn a_log_with_deleted_segments_is_recovered_after_a_restart() {
     more.extend(["--set", "broker.config.log.retention.bytes=1000"]);
     more.extend(["--set", "broker.config.log.retention.check.interval.ms=10"]);
     more.extend(["--set", "broker.config.log.segment.bytes=500"]);
+    more.extend(["--set", "broker.config.log.segment.delete.delay.ms=10"]);
     let orders = name("orders");
     for end in [50, 100] {
         let served = Served::start(&more);
