@@ -1,4 +1,4 @@
-"""kafka-python's codec against ours: every message that both know, in every version of ours, with generated values.
+"""kafka-python's codec against ours: every message and version that both know, with generated values.
 
 1. kafka-python writes it, ours reads it: each field must have its value, or the schema's default.
 2. Ours writes what it has read, kafka-python reads it: each field must have its value again.
@@ -43,6 +43,9 @@ FIXED = {
 }
 """Fields whose values kafka-python itself gets wrong, and a value with which it does not."""
 
+RENAMED = {"TxnOffsetCommitRequest": {"generationid": "generationidormemberepoch"}}
+"""Fields that have another name in Kafka 4.4 than in kafka-python's schemas."""
+
 NEWER_TAG, NEWER_VALUE = 100, b"new"
 """A tagged field of a future version: kept by both (KIP-482)."""
 
@@ -71,6 +74,8 @@ def there_and_back(ours, message_class, version, spoken, draw):
     debug, again = ours.ask(*case, frame)
     read = read_debug(debug)
     decoded = message_class.decode(bytes.fromhex(again), version=version, header=True, framed=True)
+    for theirs, current in RENAMED.get(message_class.name, {}).items():
+        read[theirs] = read[current]
     expected = plain(message, schema, spoken)
     found = [f"ours read {difference}" for difference in differences(expected, read)]
     found += [f"ours wrote {difference}" for difference in differences(expected, plain(decoded, schema, spoken))]
@@ -93,8 +98,9 @@ def check_messages(ours, seed):
     unknown = {ApiKey(key).name for key, _, _ in apis if key not in classes}
     failures = [] if unknown == NO_SCHEMA else [f"NO_SCHEMA is out of date: {sorted(unknown ^ NO_SCHEMA)}"]
     sent = 0
-    for key, low, high in apis:
+    for key, low, our_highest in apis:
         for message_class in classes.get(key, []):
+            high = min(our_highest, message_class.max_version)
             for version in range(low, high + 1):
                 draw = random.Random(f"{seed} {message_class.name} {version}")
                 for _ in range(CASES):
