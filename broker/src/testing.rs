@@ -20,7 +20,7 @@ pub use crate::controller::Controller;
 pub use crate::coordinator::Shard;
 pub use crate::disk::MemoryStore;
 pub use crate::raft::{Raft, RaftEvent};
-pub use crate::records::{FieldWriter, decode as decode_record};
+pub use crate::records::decode as decode_record;
 pub use crate::replica::{ReplicaManager, Scope, VerificationResults};
 pub use crate::rpc::{Call, CallError, CallResult, Caller, Outgoing, ReplyTo};
 pub use crate::transaction::{TransactionMetadata, TransactionRecord, TransactionShard};
