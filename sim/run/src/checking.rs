@@ -9,7 +9,7 @@ use plan::history::UnansweredRequest;
 use plan::trace::TraceEvent;
 use plan::{HostId, Plan};
 use state::ranges::RangeSet;
-use state::{FinalLogs, SettleEnd};
+use state::{FinalLogs, SettleEnd, Unsettled};
 
 /// A checker: observes a run's events and reports afterwards which checks held.
 pub trait RunChecker: Send {
@@ -41,8 +41,8 @@ pub struct FinalState {
     pub settle_started: Option<Instant>,
     /// The simulated time at which the run ended.
     pub at: Instant,
-    /// What was stuck, one line each.
-    pub unsettled: Vec<String>,
+    /// What was stuck.
+    pub unsettled: Vec<Unsettled>,
     /// The records in the leaders' logs.
     pub logs: Arc<FinalLogs>,
     /// The records of the stream applications' topics, with their keys and values.

@@ -9,6 +9,7 @@ use broker::log::Batch;
 use plan::history::{Value, key_number};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 
+use crate::Unsettled;
 use crate::ranges::RangeSet;
 
 /// A committed record in the leader's log at the end of the run.
@@ -137,8 +138,8 @@ pub struct EndOfRun {
     pub is_site_lost: bool,
     /// The ids of the records of which no site that is left has a copy.
     pub lost_with_site: RangeSet,
-    /// What was [stuck](SettleEnd::Stuck), one line each.
-    pub unsettled: Vec<String>,
+    /// What was [stuck](SettleEnd::Stuck).
+    pub unsettled: Vec<Unsettled>,
     /// The records in the logs at the end of the run, whether acknowledged or not.
     pub logs: Arc<FinalLogs>,
     /// The final records, with keys and values, of the topics that stream applications use.

@@ -12,6 +12,7 @@
 //! | `firings.rs` | [`Firings`]: the faults that have fired, and their ends |
 //! | [`ledger`] | the outcome of every record, and what each reader has processed |
 //! | `end_of_run.rs` | [`EndOfRun`]: how the run ended, and the final logs |
+//! | `unsettled.rs` | [`Unsettled`]: what keeps a run from settling |
 //! | `partitions.rs` | queries on the committed state of a partition |
 //! | [`commit_times`] | when each record was committed |
 //! | `coverage.rs` | [`Coverage`]: counters for `reach` |
@@ -34,6 +35,7 @@ pub mod ranges;
 pub mod run_state;
 mod stream_spec;
 mod traffic;
+mod unsettled;
 
 pub use config::{
     CheckerConfig, ConsumerSpec, GroupSpec, GroupSpecs, NotIdempotent, ProcessingSpec, ProducerSpec,
@@ -48,3 +50,4 @@ pub use partitions::{candidates, effective_min_isr, node_ids};
 pub use pull_tracker::PullTracker;
 pub use stream_spec::{StreamContents, StreamSpec};
 pub use traffic::Traffic;
+pub use unsettled::Unsettled;

@@ -4,10 +4,11 @@ use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{MirrorFlow, SiteFailover, Stall, WITHIN_LIMITS};
 use reports::render::counted;
 use reports::time::seconds;
-use state::{CheckerConfig, EndOfRun, Model, ModelStep};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep, Unsettled};
 use thiserror::Error;
 
 use crate::measure::readers::ReaderProgress;
+use crate::problem::display_or;
 use crate::{Check, Findings, Interest, Measurements, Violation};
 
 /// The ways in which the check of this file can be violated.
@@ -50,8 +51,8 @@ enum Measurement {
     DroppedRecords { count: u64 },
     #[error("{host} exited: {reason}; found {}", counted(*count, "error exit"))]
     Exits { host: String, reason: String, count: u64 },
-    #[error("{first}; found {}", counted(*count, "endless stall"))]
-    EndlessStalls { first: String, count: u64 },
+    #[error("{}; found {}", display_or(first, "nothing is stuck"), counted(*count, "endless stall"))]
+    EndlessStalls { first: Option<Unsettled>, count: u64 },
 }
 
 /// A measured value, what it measures, and the consumer group concerned.
@@ -238,7 +239,7 @@ fn dropped(measured: &Measurements) -> Vec<Measured> {
 }
 
 /// Returns what the settle phase has given up on, or else the stalled readers that it has not waited for.
-fn endless_stalls(measured: &Measurements, end: &EndOfRun, model: &Model) -> Vec<String> {
+fn endless_stalls(measured: &Measurements, end: &EndOfRun, model: &Model) -> Vec<Unsettled> {
     if !end.unsettled.is_empty() || !end.is_final() {
         return end.unsettled.clone();
     }
@@ -247,8 +248,10 @@ fn endless_stalls(measured: &Measurements, end: &EndOfRun, model: &Model) -> Vec
         if reader.group.as_ref().is_some_and(|group| model.is_on_other_cluster(group)) {
             continue;
         }
-        let open = reader.stalls.iter().filter(|stall| !stall.is_resolved);
-        stalls.extend(open.map(|stall| format!("{} is stuck on {}", reader.name, stall.partition)));
+        for stall in reader.stalls.iter().filter(|stall| !stall.is_resolved) {
+            let partition = stall.partition.clone();
+            stalls.push(Unsettled::ReaderStalled { reader: reader.name.clone(), partition });
+        }
     }
     // A member that is still processing its last poll is not stuck.
     if !stalls.is_empty()
@@ -267,8 +270,8 @@ fn exits(all: &[(String, String)]) -> Vec<Measured> {
 }
 
 /// Returns the number of endless stalls, with the first as an example.
-fn stuck(all: &[String]) -> Vec<Measured> {
+fn stuck(all: &[Unsettled]) -> Vec<Measured> {
     let count = all.len() as u64;
-    let first = all.first().cloned().unwrap_or_default();
+    let first = all.first().cloned();
     vec![(count, Measurement::EndlessStalls { first, count }, None)]
 }

@@ -9,6 +9,7 @@ use plan::trace::{EventData, StopKind, WorldEvent};
 use plan::{HostId, PlannedApplication};
 
 use super::{ClusterState, StateChanges};
+use crate::Unsettled;
 
 /// The state of one instance of an application.
 #[derive(Debug, Clone)]
@@ -106,25 +107,24 @@ impl ClusterState {
         self.applications.iter().any(|instance| instance.planned.host == host && instance.has_finished)
     }
 
-    /// Returns what the applications have left to do, one line each.
-    pub fn unfinished_applications(&self) -> impl Iterator<Item = String> {
-        let processes = self.applications.iter().filter_map(|instance| {
-            let name = &self.names[instance.planned.host.0 as usize];
-            let exit = instance.error.as_ref().map(|error| format!("{name} has exited: {error}"));
-            exit.or_else(|| {
-                if instance.planned.finishes && !instance.has_finished {
-                    Some(format!("{name} has not finished"))
-                } else {
-                    None
-                }
-            })
-        });
+    /// Returns what the applications have left to do.
+    pub fn unfinished_applications(&self) -> impl Iterator<Item = Unsettled> {
+        let processes = self.applications.iter().filter_map(|instance| self.unfinished_process(instance));
         let tables = self.applications.chunk_by(|instance, next| instance.planned.name == next.planned.name);
         processes.chain(tables.flat_map(|instances| self.uncommitted_input(&instances[0])))
     }
 
-    /// Describes each partition that an application has not committed to its end.
-    fn uncommitted_input(&self, instance: &Instance) -> impl Iterator<Item = String> {
+    fn unfinished_process(&self, instance: &Instance) -> Option<Unsettled> {
+        let host = self.name(instance.planned.host);
+        if let Some(error) = &instance.error {
+            return Some(Unsettled::ApplicationExited { host: host.to_owned(), error: error.to_string() });
+        }
+        let is_awaited = instance.planned.finishes && !instance.has_finished;
+        is_awaited.then(|| Unsettled::ApplicationRunning { host: host.to_owned() })
+    }
+
+    /// Returns each partition that an application has not committed to its end.
+    fn uncommitted_input(&self, instance: &Instance) -> impl Iterator<Item = Unsettled> {
         let planned = &instance.planned;
         let is_input =
             |partition: &&TopicPartition| planned.reads.iter().any(|topic| **topic == *partition.topic);
@@ -132,10 +132,11 @@ impl ClusterState {
             let learned = instance.committing_groups.get(&partition.topic);
             let group = learned.map_or(planned.group.as_str(), |group| group);
             let lag = self.unread_offsets(group, partition).filter(|lag| *lag > 0)?;
+            let partition = partition.clone();
             Some(if learned.is_none() && planned.group == planned.name {
-                format!("application {group} has committed no offset of {partition}, which has {lag} to read")
+                Unsettled::NoCommittedOffset { application: group.to_owned(), partition, lag }
             } else {
-                format!("group {group} has not committed {partition} to its end: its lag is {lag}")
+                Unsettled::UncommittedInput { group: group.to_owned(), partition, lag }
             })
         })
     }

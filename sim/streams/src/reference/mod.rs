@@ -73,8 +73,22 @@ pub struct Difference {
     pub key: Option<Value>,
     /// The records that can have affected the result.
     pub lineage: Lineage,
-    /// A one-sentence description of the difference.
-    pub what: String,
+    pub mismatch: Mismatch,
+}
+
+/// What the output has, and what the query gives. Keys and values are in the form in which they are printed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Mismatch {
+    #[error(
+        "record {key} (value {value}, timestamp {timestamp}): the output has {found}, the query gives {expected}"
+    )]
+    RecordCount { key: String, value: String, timestamp: Millis, found: i64, expected: i64 },
+    #[error("records with timestamp {timestamp}: the output has {found}, the query gives {expected}")]
+    CountAtTimestamp { timestamp: Millis, found: i64, expected: i64 },
+    #[error("{count} records arrived after the grace period")]
+    LateRecords { count: i64 },
+    #[error("row {key} is {found}, expected {expected}")]
+    Row { key: String, found: String, expected: String },
 }
 
 /// The result of comparing an output stream or table with a direct evaluation of its SQL query.
@@ -220,14 +234,14 @@ impl Occurrences {
         self.may += 1;
     }
 
-    fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
+    /// Returns the difference, if the count is out of bounds. `mismatch` gets the found and the expected count.
+    fn difference(&self, topic: TopicId, mismatch: impl FnOnce(i64, i64) -> Mismatch) -> Option<Difference> {
         let found = self.found;
         let due = self.found.clamp(self.should, self.may);
         let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
         if found == due {
             return None;
         }
-        let what = format!("{}: the output has {found}, the query gives {due}", subject());
         Some(Difference {
             topic,
             surplus: found - due,
@@ -235,7 +249,7 @@ impl Occurrences {
             cause,
             key: None,
             lineage: Lineage::default(),
-            what,
+            mismatch: mismatch(found, due),
         })
     }
 }
@@ -300,19 +314,26 @@ impl Comparer<'_> {
             ..difference
         };
         for (Record { key, value, timestamp, .. }, occurrences) in by_record {
-            if let Some(difference) = occurrences
-                .difference(topic, || format!("record {key} (value {value}, timestamp {timestamp})"))
-            {
+            let mismatch = |found, expected| Mismatch::RecordCount {
+                key: key.to_string(),
+                value: value.to_string(),
+                timestamp,
+                found,
+                expected,
+            };
+            if let Some(difference) = occurrences.difference(topic, mismatch) {
                 by_time.remove(&timestamp);
                 self.found
                     .differences
                     .push(Difference { key: Some(key.value), ..traced(difference, timestamp) });
             }
         }
-        let others = by_time.iter().filter_map(|(at, occurrences)| {
-            Some(traced(occurrences.difference(topic, || format!("records with timestamp {at}"))?, *at))
-        });
-        self.found.differences.extend(others);
+        for (timestamp, occurrences) in by_time {
+            let mismatch = |found, expected| Mismatch::CountAtTimestamp { timestamp, found, expected };
+            if let Some(difference) = occurrences.difference(topic, mismatch) {
+                self.found.differences.push(traced(difference, timestamp));
+            }
+        }
     }
 
     fn aggregation(&mut self, query: &Query, Aggregation { input, store }: Aggregation) {
@@ -366,7 +387,6 @@ impl Comparer<'_> {
             RowDetails { surplus, cause: groups.cause(key, is_missing), lineage }
         });
         if groups.late > 0 {
-            let what = format!("{} records arrived after the grace period", groups.late);
             let cause = Some(DifferenceCause::Late);
             self.found.differences.push(Difference {
                 topic: query.into,
@@ -375,7 +395,7 @@ impl Comparer<'_> {
                 cause,
                 key: None,
                 lineage: Lineage::default(),
-                what,
+                mismatch: Mismatch::LateRecords { count: groups.late },
             });
         }
     }
@@ -399,8 +419,11 @@ impl Comparer<'_> {
                 continue;
             }
             let RowDetails { surplus, cause, lineage } = explain(key, has.is_null());
-            let what =
-                format!("row {key} is {}, expected {}", schema.value_json(has), schema.value_json(due));
+            let mismatch = Mismatch::Row {
+                key: key.to_string(),
+                found: schema.value_json(has),
+                expected: schema.value_json(due),
+            };
             let has_having = query.grouping.as_ref().is_some_and(|grouping| grouping.having.is_some());
             let only_grows = !reads_table && !schema.is_windowed && !has_having;
             // Late records are reported once as a count, not for each row that lacks them.
@@ -412,7 +435,7 @@ impl Comparer<'_> {
                     cause,
                     key: Some(key.value.clone()),
                     lineage,
-                    what,
+                    mismatch,
                 });
             }
         }

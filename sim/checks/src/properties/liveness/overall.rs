@@ -19,8 +19,6 @@ enum LivenessViolation {
     Unread { host: String, log: LogId, first: Offset, end: Offset },
     #[error("{subject} stays unavailable")]
     Unavailable { subject: String },
-    #[error("{pending}")]
-    Unsettled { pending: String },
 }
 
 /// Reports what has not recovered when the run ends: processes, the quorum, partitions, and consumers without a group.
@@ -154,11 +152,7 @@ impl Check for Liveness {
             }
         }
         for stuck in &end.unsettled {
-            findings.anomaly(ObservedAnomaly::new(
-                AnomalyKind::Stalled,
-                [],
-                LivenessViolation::Unsettled { pending: stuck.clone() },
-            ));
+            findings.anomaly(ObservedAnomaly::new(AnomalyKind::Stalled, [], stuck.clone()));
         }
     }
 }

@@ -11,13 +11,11 @@ use thiserror::Error;
 
 use super::records::{Application, RecordIndex};
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, QueryRule, Scope, Subject};
-use crate::{Check, Findings, Interest};
+use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the check of this file can be violated.
 #[derive(Debug, Error)]
 enum ResultViolation {
-    #[error("{topic}: {difference}")]
-    DiffersFromReference { topic: String, difference: String },
     #[error(
         "{application} received offsets {first} to {last} of {partition}, and no thread that had them \
          committed them"
@@ -254,18 +252,11 @@ impl<'a> WrongResult<'a> {
         let received = self.received.iter().map(|record| &record.events);
         let events = received.chain(self.written.iter().map(|(_, record)| &record.events));
         let last_change = events.clone().map(|events| *events.end()).fold(rewritten_at, u64::max);
-        ObservedAnomaly::new(
-            kind,
-            self.scopes(),
-            ResultViolation::DiffersFromReference {
-                topic: topic.to_string(),
-                difference: difference.what.clone(),
-            },
-        )
-        .in_topic(topic)
-        .with_record_count(difference.surplus.unsigned_abs().max(1))
-        .since(events.map(|events| *events.start()).min().unwrap_or(0))
-        .occurred_at(self.duplicated_at().unwrap_or(last_change))
+        ObservedAnomaly::new(kind, self.scopes(), Problem::about(topic, difference.mismatch.clone()))
+            .in_topic(topic)
+            .with_record_count(difference.surplus.unsigned_abs().max(1))
+            .since(events.map(|events| *events.start()).min().unwrap_or(0))
+            .occurred_at(self.duplicated_at().unwrap_or(last_change))
     }
 }
 

@@ -50,7 +50,7 @@ impl Director {
         if let Some(fault) = self.with_operator(view, control, Migration::step) {
             self.complete_migration(fault, control.now());
         } else if self.migration.has_failed(control.now()) {
-            let wait = self.migration.describe_wait(&self.plan, view).unwrap_or_default();
+            let wait = self.migration.describe_wait(&self.plan, view);
             self.operations
                 .stuck
                 .push(StuckOperation { description: format!("the migration cannot complete: {wait}") });

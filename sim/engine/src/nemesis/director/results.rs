@@ -2,7 +2,7 @@
 
 use reports::model::{Operations, StuckOperation, UnfiredFault, UnfiredReason};
 use scenarios::model::{FaultAction, Operation};
-use state::SettleEnd;
+use state::{SettleEnd, Unsettled};
 
 use super::Director;
 use crate::nemesis::{ClusterView, PhaseRecord, target};
@@ -24,9 +24,7 @@ impl Director {
         let mut operations = Operations { exits: self.exits.all.clone(), ..self.operations.clone() };
         let pending = self.operator.pending.iter().map(|index| &self.plan.faults[*index].action);
         operations.stuck.extend(pending.filter_map(|action| self.stuck_reassignment(action, view)));
-        if self.settle_end() == SettleEnd::Stuck {
-            operations.unsettled = self.unsettled(view);
-        }
+        operations.unsettled = self.stuck(view).iter().map(Unsettled::to_string).collect();
         operations
     }
 
@@ -41,25 +39,29 @@ impl Director {
         self.ending.settle == SettleEnd::Settled
     }
 
-    /// Returns the reasons why the cluster has not recovered by the end of the run, one line each.
-    pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
+    /// Returns the reasons why the cluster has not recovered by the end of the run.
+    pub fn unsettled(&self, view: &ClusterView) -> Vec<Unsettled> {
         if self.is_settled() {
             return Vec::new();
         }
-        let at_work =
-            self.plan.faults.iter().enumerate().filter(|(index, _)| self.operator.pending.contains(index));
-        let tasks =
-            at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
-        let migration = self.migration.describe_wait(&self.plan, view);
-        let mut lines = view.unsettled();
+        let mut reasons = view.unsettled();
         if !self.plan.is_zookeeper_mode() {
             for host in view.nodes_without_metadata(self.settle.metadata_end) {
-                lines.push(format!("{} lacks committed metadata", view.name(host)));
+                reasons.push(Unsettled::MetadataBehind { host: view.name(host).to_owned() });
             }
         }
-        lines.extend(tasks);
-        lines.extend(migration);
-        lines
+        for (index, fault) in self.plan.faults.iter().enumerate() {
+            if self.operator.pending.contains(&index) {
+                reasons.push(Unsettled::AdminOperation { fault: fault.id.clone() });
+            }
+        }
+        reasons.extend(self.migration.pending_step(&self.plan, view));
+        reasons
+    }
+
+    /// Returns what the settle phase has given up on. It is empty unless that phase ended as [`SettleEnd::Stuck`].
+    pub fn stuck(&self, view: &ClusterView) -> Vec<Unsettled> {
+        if self.settle_end() == SettleEnd::Stuck { self.unsettled(view) } else { Vec::new() }
     }
 
     /// Returns how the settle phase has ended.
@@ -114,7 +116,7 @@ impl Director {
                 match reason {
                     UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
                     UnfiredReason::Unfinished if self.migration.is_pending(index) => {
-                        self.migration.describe_wait(&self.plan, view).unwrap_or_default()
+                        self.migration.describe_wait(&self.plan, view)
                     }
                     UnfiredReason::Unfinished => {
                         "the admin operation was still in progress when the run ended".to_owned()

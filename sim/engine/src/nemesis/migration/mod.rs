@@ -15,6 +15,7 @@ use broker::zookeeper_controller::migration::DriverState;
 use plan::trace::{CrashMode, MigrationStep, WorldEvent};
 use plan::{HostId, NodeMode, Plan};
 use scenarios::model::{DeletedZnode, FaultType, Migrate, MigrationPhase};
+use state::Unsettled;
 
 use self::roll::{DOWN_TIME, Roll};
 use super::{ActiveFaults, ClusterView};
@@ -387,7 +388,12 @@ impl Migration {
     }
 
     /// Describes the step that is in progress or next, and what it waits for.
-    pub fn describe_wait(&self, plan: &Plan, view: &ClusterView) -> Option<String> {
+    pub fn describe_wait(&self, plan: &Plan, view: &ClusterView) -> String {
+        self.pending_step(plan, view).map(|step| step.to_string()).unwrap_or_default()
+    }
+
+    /// Returns the step at which the operator waits, if there is one.
+    pub fn pending_step(&self, plan: &Plan, view: &ClusterView) -> Option<Unsettled> {
         let procedure = self.procedures.front()?;
         let (_, step, _) = describe(*procedure.steps.front()?, &procedure.action, plan);
         let awaited = match (self.wait?, view.driver_state()) {
@@ -406,7 +412,7 @@ impl Migration {
             (Wait::WriteBehind(_), _) => "ZooKeeper to have all changes of the quorum".to_owned(),
             (Wait::Finalization, _) => "the quorum to commit POST_MIGRATION".to_owned(),
         };
-        Some(format!("the operator waits for {awaited}, at the step: {step}"))
+        Some(Unsettled::MigrationStep { awaited, step: step.to_owned() })
     }
 }
 

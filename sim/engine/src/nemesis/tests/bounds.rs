@@ -1,6 +1,7 @@
 //! Tests of the limits of random faults, and of a run's phases.
 
 use broker::trace::TransactionState;
+use state::Unsettled;
 
 use super::*;
 
@@ -154,7 +155,9 @@ fn a_cluster_settles_only_when_every_broker_is_registered_since_its_boot() {
     fixture.wait(10);
     assert_eq!(fixture.phases().last(), Some(&"settle"));
     assert!(!fixture.world.is_ended, "the metadata describes its previous incarnation");
-    assert!(fixture.view.unsettled().iter().any(|line| line.contains("not registered")));
+    assert!(
+        fixture.view.unsettled().iter().any(|reason| matches!(reason, Unsettled::NodeUnregistered { .. }))
+    );
     registers(&mut fixture, 2);
     fixture.has_controller();
     fixture.wait(1);
@@ -179,7 +182,7 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
     stands_at(&mut fixture, TransactionState::PrepareCommit);
     fixture.wait(130);
     assert!(!fixture.world.is_ended, "the markers are not written yet");
-    assert_eq!(fixture.view.unsettled()[0], "transaction copy is not complete");
+    assert_eq!(fixture.view.unsettled()[0], Unsettled::IncompleteTransaction { id: "copy".to_owned() });
     stands_at(&mut fixture, TransactionState::CompleteCommit);
     fixture.has_controller();
     fixture.wait(1);
@@ -215,8 +218,9 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
     let grows = Observation::HighWatermark { log, from: 0, to: 5, log_start: 0, log_end: 5, leader };
     fixture.observe(Some(HostId(0)), EventData::Node(grows));
     let unread = |fixture: &Fixture| {
-        let lines = fixture.view.unsettled();
-        lines.into_iter().filter(|line| line.starts_with("group billing: orders/0")).count()
+        let partition = TopicPartition::new("orders", 0);
+        let expected = Unsettled::UnreadByGroup { group: "billing".to_owned(), partition };
+        fixture.view.unsettled().iter().filter(|reason| **reason == expected).count()
     };
     let group: std::sync::Arc<str> = "billing".into();
     let partition = TopicPartition::new("orders", 0);
@@ -259,8 +263,7 @@ fn reads_of_a_deleted_topic_do_not_count_for_settling() {
         ] {
             fixture.observe(Some(reader), EventData::Client(data));
         }
-        let lines = fixture.view.unsettled();
-        assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is not read")).count(), unread);
+        assert_eq!(readers_behind(&fixture), unread);
     }
 }
 
@@ -272,8 +275,7 @@ fn a_position_beyond_the_log_end_does_not_count_as_read() {
     for (offset, unread) in [(7, 1), (5, 0), (4, 1)] {
         let caught_up = HistoryEvent::CaughtUp { partition: log.partition.clone(), offset };
         fixture.observe(Some(reader), EventData::Client(caught_up));
-        let lines = fixture.view.unsettled();
-        assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is not read")).count(), unread);
+        assert_eq!(readers_behind(&fixture), unread);
     }
 }
 
@@ -306,4 +308,15 @@ fn metadata_is_lost_only_with_a_leader_of_the_newest_epoch() {
         fixture.observe(Some(HostId(host)), EventData::Node(changed));
         assert_eq!(fixture.view.is_metadata_lost(), wanted, "{epoch}");
     }
+}
+
+/// Returns how many consumers and groups have not read `orders/0` to its end.
+fn readers_behind(fixture: &Fixture) -> usize {
+    let is_behind = |reason: &&Unsettled| match reason {
+        Unsettled::UnreadByConsumer { partition, .. } | Unsettled::UnreadByGroup { partition, .. } => {
+            *partition == TopicPartition::new("orders", 0)
+        }
+        _ => false,
+    };
+    fixture.view.unsettled().iter().filter(is_behind).count()
 }

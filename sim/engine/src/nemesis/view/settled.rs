@@ -7,6 +7,7 @@ use broker::group::OFFSETS_TOPIC;
 use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use scenarios::model::NodeState;
+use state::Unsettled;
 use state::run_state::GroupReads;
 
 use super::ClusterView;
@@ -141,83 +142,89 @@ impl ClusterView {
         self.busy_clients().any(|busy| busy == host)
     }
 
-    /// Returns the reasons why the cluster is not drained and healthy, one line each. The simulator's own readers are
-    /// left out.
-    pub fn unsettled(&self) -> Vec<String> {
-        let mut lines = Vec::new();
+    /// Returns the reasons why the cluster is not drained and healthy. The simulator's own readers are left out.
+    pub fn unsettled(&self) -> Vec<Unsettled> {
+        let mut reasons = Vec::new();
         for (partition, replicas) in &self.expected {
-            lines.extend(self.partition_problem(partition, *replicas));
+            reasons.extend(self.partition_problem(partition.clone(), *replicas));
         }
-        lines.extend(self.unfinished_clients());
+        reasons.extend(self.unfinished_clients());
         for (node, host) in self.cluster.nodes() {
             if self.is_standby(host) || self.is_out_of_service(host) {
                 continue;
             }
             let state = self.state(host);
             if state != NodeState::Running {
-                lines.push(format!("node {node} is {}", state.name()));
+                reasons.push(Unsettled::NodeNotRunning { node, state });
             } else if !self.is_in_service(host) {
-                lines.push(format!("node {node} has not registered since it booted"));
+                reasons.push(Unsettled::NodeUnregistered { node });
             }
         }
         for host in self.ensemble().servers() {
             if !self.is_out_of_service(*host) && !self.is_in_service(*host) {
-                lines.push(format!("{} neither leads nor follows", self.name(*host)));
+                reasons.push(Unsettled::OutsideZooKeeperQuorum { host: self.name(*host).to_owned() });
             }
         }
         if !self.has_lasting_controller() {
-            lines.push("there is no active controller".to_owned());
+            reasons.push(Unsettled::NoController);
         }
-        lines
+        reasons
     }
 
-    fn partition_problem(&self, partition: &TopicPartition, replicas: usize) -> Option<String> {
-        let Some(state) = self.partition(partition) else {
-            return Some(format!("{partition} does not exist"));
+    fn partition_problem(&self, partition: TopicPartition, replicas: usize) -> Option<Unsettled> {
+        let Some(state) = self.partition(&partition) else {
+            return Some(Unsettled::MissingPartition { partition });
         };
         if state.leader.is_none() {
-            return Some(format!("{partition} has no leader"));
+            return Some(Unsettled::NoLeader { partition });
         }
         if !self.has_best_isr(state, replicas) {
-            return Some(format!("{partition}: {} of {replicas} replicas are in the ISR", state.isr.len()));
+            return Some(Unsettled::UnderReplicated { partition, in_sync: state.isr.len(), replicas });
         }
-        let Some(leader) = self.leader_replica(partition) else {
-            return Some(format!("the elected leader of {partition} has not become leader yet"));
+        let Some(leader) = self.leader_replica(&partition) else {
+            return Some(Unsettled::LeaderNotStarted { partition });
         };
-        let committed = leader.high_watermark;
-        let end = leader.log_end;
-        if committed != end {
-            Some(format!("{partition}: the high watermark is {committed}, the log ends at {end}"))
-        } else if self.has_pending_truncation(partition, end) {
-            Some(format!("a follower of {partition} has a longer log than its leader"))
-        } else {
-            let open = self.last_stable_offset(partition, None).filter(|stable| *stable < committed)?;
-            Some(format!("{partition}: a transaction is open at offset {open}"))
+        let high_watermark = leader.high_watermark;
+        let log_end = leader.log_end;
+        if high_watermark != log_end {
+            return Some(Unsettled::UncommittedRecords { partition, high_watermark, log_end });
         }
+        if self.has_pending_truncation(&partition, log_end) {
+            return Some(Unsettled::PendingTruncation { partition });
+        }
+        let offset = self.last_stable_offset(&partition, None).filter(|stable| *stable < high_watermark)?;
+        Some(Unsettled::OpenTransaction { partition, offset })
     }
 
-    fn unfinished_clients(&self) -> Vec<String> {
-        let mut lines: Vec<String> = self.unfinished_applications().collect();
+    fn unfinished_clients(&self) -> Vec<Unsettled> {
+        let mut reasons: Vec<Unsettled> = self.unfinished_applications().collect();
         for (id, partition) in self.unfinished_shares() {
-            lines.push(format!("share group {id}: {partition} is not acknowledged to its end"));
+            reasons
+                .push(Unsettled::UnacknowledgedRecords { group: id.clone(), partition: partition.clone() });
         }
-        for host in self.busy_clients() {
-            let what = if self.is_share_member(host) { "records to process" } else { "writes in flight" };
-            lines.push(format!("{} still has {what}", self.name(host)));
+        for client in self.busy_clients() {
+            let host = self.name(client).to_owned();
+            if self.is_share_member(client) {
+                reasons.push(Unsettled::UnprocessedRecords { host });
+            } else {
+                reasons.push(Unsettled::WritesInFlight { host });
+            }
         }
         for id in self.open_transactions() {
-            lines.push(format!("transaction {id} is not complete"));
+            reasons.push(Unsettled::IncompleteTransaction { id: id.to_owned() });
         }
-        for (host, partition) in &self.readers {
-            if !self.is_verifier(*host) && !self.is_read(*host, partition) {
-                lines.push(format!("{}: {partition} is not read to its end", self.name(*host)));
+        for (reader, partition) in &self.readers {
+            if !self.is_verifier(*reader) && !self.is_read(*reader, partition) {
+                let host = self.name(*reader).to_owned();
+                reasons.push(Unsettled::UnreadByConsumer { host, partition: partition.clone() });
             }
         }
-        for group in &self.groups {
-            for partition in self.expected.keys().filter(|partition| !self.has_read(group, partition)) {
-                lines.push(format!("group {}: {partition} is not read to its end", group.name));
+        for reads in &self.groups {
+            for partition in self.expected.keys().filter(|partition| !self.has_read(reads, partition)) {
+                let group = reads.name.to_string();
+                reasons.push(Unsettled::UnreadByGroup { group, partition: partition.clone() });
             }
         }
-        lines
+        reasons
     }
 }
