@@ -42,6 +42,9 @@ impl Behaviour for QueryRule {
             QueryRule::Row(DifferenceCause::Overtaken) => {
                 "a foreign-key inner join misses a deletion when the row changes concurrently".to_owned()
             }
+            QueryRule::Row(DifferenceCause::DeletedTogether) => {
+                "with a record cache, an inner join keeps a row that both tables delete".to_owned()
+            }
             QueryRule::Row(DifferenceCause::Expired) => {
                 "without a record cache, EMIT FINAL loses a window that has left its retention when it closes"
                     .to_owned()
@@ -75,6 +78,7 @@ fn query_rules(config: &CheckerConfig) -> impl Iterator<Item = QueryRule> {
             DifferenceCause::Late,
             DifferenceCause::Reopened,
             DifferenceCause::Overtaken,
+            DifferenceCause::DeletedTogether,
             DifferenceCause::Expired,
             DifferenceCause::Scattered,
         ]

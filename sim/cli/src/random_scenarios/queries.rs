@@ -43,7 +43,7 @@ pub(super) struct RandomScript {
     pub global_tables: Vec<&'static str>,
     pub has_pull_queries: bool,
     /// Whether Kafka Streams itself may differ from the plain evaluation: with a short grace period, or an inner
-    /// foreign-key join.
+    /// join of tables.
     pub may_differ: bool,
 }
 
@@ -160,7 +160,7 @@ impl Generator<'_> {
         } else {
             String::new()
         };
-        self.may_differ |= is_foreign_key && kind == "INNER";
+        self.may_differ |= input.is_table && kind == "INNER";
         input.text += &format!(" {kind} JOIN {right}{within} ON {left} = {right}.k");
         input.key = if kind == "FULL" {
             "ROWKEY".to_owned()

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::groups::Groups;
 pub use self::lineage::Lineage;
 pub use self::pulls::StoreHistory;
-use self::rows::{Choice, Requirement};
+use self::rows::{Choice, Requirement, RetainedRow};
 use crate::query::{Query, Windows, table};
 use crate::topology::{Aggregation, TopicId, Topology};
 use crate::value::{Key, Millis, Position, Record, Value};
@@ -52,10 +52,24 @@ pub enum DifferenceCause {
     /// An inner foreign-key join drops a "no match" response if the left row has changed in the meantime, and
     /// requests no other.
     Overtaken,
+    /// Both sides of an inner join of tables deleted a key before their record caches were flushed. Each deletion then
+    /// finds no partner, and emits nothing (`KTableKTableInnerJoin`).
+    DeletedTogether,
     /// A window had left its retention when it closed, so `EMIT FINAL` did not find its result.
     Expired,
     /// Records with the same key are in several partitions.
     Scattered,
+}
+
+impl DifferenceCause {
+    /// Returns whether this can happen in an application with or without a record cache.
+    pub fn is_possible(self, has_cache: bool) -> bool {
+        match self {
+            DifferenceCause::DeletedTogether => has_cache,
+            DifferenceCause::Expired => !has_cache,
+            _ => true,
+        }
+    }
 }
 
 /// One mismatch between an output topic and a direct evaluation of the SQL query that writes it.
@@ -105,45 +119,53 @@ pub struct Comparison {
 /// the records that the application has `received` and processed. `written` has its committed output.
 pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: usize) -> Comparison {
     let mut comparison = compare_with(topology, received, written, relation, &[]);
-    let retained = retained_rows(topology, received, written, relation);
-    if !retained.is_empty() {
+    let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
+    let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return comparison };
+    for (index, (join, store)) in query.joins.iter().zip(stores).enumerate() {
+        let retained = retained_rows(topology, received, query, index, &written[*store]);
+        if retained.is_empty() {
+            continue;
+        }
+        let is_foreign_key = join.on[0].is_some();
+        let cause =
+            if is_foreign_key { DifferenceCause::Overtaken } else { DifferenceCause::DeletedTogether };
         let others = compare_with(topology, received, written, relation, &retained).differences;
-        let explained = comparison
-            .differences
-            .iter_mut()
-            .filter(|difference| others.iter().all(|other| other.key != difference.key));
-        for difference in explained {
-            difference.cause.get_or_insert(DifferenceCause::Overtaken);
+        for difference in &mut comparison.differences {
+            if others.iter().all(|other| other.key != difference.key) {
+                difference.cause.get_or_insert(cause);
+            }
         }
     }
     comparison
 }
 
-/// Returns the rows in the store of a table's inner foreign-key join whose keys should have none.
-fn retained_rows(topology: &Topology, logs: &Logs, written: &Logs, relation: usize) -> Vec<Record> {
-    let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
-    let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return Vec::new() };
-    let is_inner = query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
-    if !is_inner {
+/// Returns the rows in the `store` of an inner join of tables whose keys should have none.
+fn retained_rows(
+    topology: &Topology,
+    logs: &Logs,
+    query: &Query,
+    join: usize,
+    store: &[Vec<Entry>],
+) -> Vec<RetainedRow> {
+    if query.joins[join].is_outer.contains(&true) {
         return Vec::new();
     }
-    let Some(store) = stores.first() else { return Vec::new() };
-    let mut stored = table(records(&written[*store]));
-    for choice in rows::joined_rows(&topology.script, query.from, &query.joins[..1], logs, &[]) {
+    let mut stored = table(records(store));
+    for choice in rows::joined_rows(&topology.script, query.from, &query.joins[..=join], logs, &[]) {
         for row in &choice.options {
             stored.remove(&row.key);
         }
     }
-    stored.into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
+    stored.into_iter().map(|(key, value)| RetainedRow { join, row: Record::new(key, value, 0) }).collect()
 }
 
-/// Like [`compare`], but expects the first join to yield the `retained` rows too.
+/// Like [`compare`], but expects the joins to yield the `retained` rows too.
 fn compare_with(
     topology: &Topology,
     logs: &Logs,
     written: &Logs,
     relation: usize,
-    retained: &[Record],
+    retained: &[RetainedRow],
 ) -> Comparison {
     let mut comparer = Comparer { topology, logs, written, relation, retained, found: Comparison::default() };
     let script = &topology.script;
@@ -267,7 +289,7 @@ struct Comparer<'a> {
     logs: &'a Logs,
     written: &'a Logs,
     relation: usize,
-    retained: &'a [Record],
+    retained: &'a [RetainedRow],
     found: Comparison,
 }
 

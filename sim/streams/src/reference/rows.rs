@@ -17,6 +17,13 @@ pub(super) enum Requirement {
     May,
 }
 
+/// A row that a join of tables has kept, although its inputs no longer match.
+pub(super) struct RetainedRow {
+    /// The index of the join in its query.
+    pub join: usize,
+    pub row: Record,
+}
+
 /// A set of alternative rows, of which at most one is emitted.
 pub(super) struct Choice {
     pub options: BTreeSet<Record>,
@@ -42,12 +49,12 @@ impl Choice {
     }
 }
 
-/// Returns the expected rows of a query before grouping or projection. The first join also yields `retained`.
+/// Returns the expected rows of a query before grouping or projection. The joins also yield `retained`.
 pub(super) fn expected_rows(
     script: &Script,
     query: &Query,
     logs: &Logs,
-    retained: &[Record],
+    retained: &[RetainedRow],
 ) -> impl Iterator<Item = Choice> {
     let rows = joined_rows(script, query.from, &query.joins, logs, retained);
     rows.into_iter().map(|choice| choice.map(|row| filter_and_rekey(query, row))).flat_map(|choice| {
@@ -61,13 +68,13 @@ pub(super) fn expected_rows(
     })
 }
 
-/// Returns the rows of a relation after these joins. The first join also yields `retained`.
+/// Returns the rows of a relation after these joins. The joins also yield `retained`.
 pub(super) fn joined_rows(
     script: &Script,
     from: usize,
     joins: &[Join],
     logs: &Logs,
-    retained: &[Record],
+    retained: &[RetainedRow],
 ) -> Vec<Choice> {
     let is_table = script.relations[from].is_table;
     let read = |relation: usize| -> Vec<Record> {
@@ -91,8 +98,8 @@ pub(super) fn joined_rows(
         };
         rows =
             all.into_iter().map(|choice| choice.map(|row| (!row.value.is_null()).then_some(row))).collect();
-        if n == 0 {
-            rows.extend(retained.iter().map(|row| Choice::only(row.clone(), Requirement::Must)));
+        for retained in retained.iter().filter(|retained| retained.join == n) {
+            rows.push(Choice::only(retained.row.clone(), Requirement::Must));
         }
     }
     rows

@@ -6,7 +6,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::history::Value;
 use plan::trace::TraceEvent;
 use state::{CheckerConfig, EndOfRun, InputStage, Model, ModelStep, ReceivedRecord, WrittenRecord};
-use streams::reference::{Difference, DifferenceCause, compare};
+use streams::reference::{Difference, compare};
 use thiserror::Error;
 
 use super::records::{Application, RecordIndex};
@@ -207,9 +207,7 @@ impl<'a> WrongResult<'a> {
         let Application { name, spec, model, .. } = self.application;
         let difference = self.difference;
         let mut scopes = Vec::new();
-        if let Some(cause) = difference.cause
-            && (cause != DifferenceCause::Expired || !spec.has_cache)
-        {
+        if let Some(cause) = difference.cause.filter(|cause| cause.is_possible(spec.has_cache)) {
             scopes.push(Subject::Rows(QueryRule::Row(cause)).whole());
         }
         if self.may_repeat_input() {

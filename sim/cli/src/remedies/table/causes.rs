@@ -83,6 +83,9 @@ impl<'a> Table<'a> {
                     .filter(|producer| producer.timestamps.as_ref().is_some_and(|shift| shift.ahead.0 > 0));
                 ahead.map(|producer| vec![On(&producer.topic), APPEND_TIME]).collect()
             }
+            Cause::QuerySemantics(QueryRule::Row(DifferenceCause::DeletedTogether)) => {
+                any([Clients("statestore.cache.max.bytes", AtMost(0))])
+            }
             Cause::ShareGroup(ShareCause::StartReset { .. }) => {
                 any([Clients("share.auto.offset.reset", Is("earliest"))])
             }
