@@ -228,11 +228,6 @@ impl Check for GroupOwners {
                 | Observation::GroupTarget { group, group_epoch: generation, assignment },
             ) => (group, generation, assignment),
             EventData::Client(_) | EventData::World(_) => return self.on_member_event(event, model),
-            // The group restarts from epoch 0, under any protocol.
-            EventData::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
-                self.generations.remove(group);
-                return;
-            }
             EventData::Node(data) => return self.on_coordinator_event(data),
         };
         let members: Vec<Arc<str>> = assignment.iter().map(|(member, _)| member.clone()).collect();

@@ -48,7 +48,8 @@ impl GroupRestarts {
         if !model.is_coordinator(host, group) {
             // This broker may become the next coordinator itself.
             reported.last_coordinator.take_if(|last| *last == host);
-            return None;
+            // What it reports is committed, and its successor will load that.
+            return (epoch == 0).then_some(group);
         }
         let is_classic = matches!(event.data, EventData::Node(Observation::GroupAssigned { .. }));
         let is_replaced = is_classic

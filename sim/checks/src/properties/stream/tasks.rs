@@ -25,8 +25,16 @@ enum OwnershipViolation {
 /// A running instance that has joined its group.
 #[derive(Debug, Default)]
 struct Instance {
-    generation: i32,
+    generation: Generation,
     tasks: VecSet<TaskId>,
+}
+
+/// A generation of a group. An empty group can expire or be deleted, and then reuses the numbers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Generation {
+    /// How often the group had been empty before.
+    times_empty: u32,
+    number: i32,
 }
 
 /// No two instances own the same task in the same generation, not even during revocation. A zombie is in an
@@ -35,35 +43,31 @@ struct Instance {
 pub struct TaskOwnedOnce {
     instances: VecMap<HostId, Instance>,
     /// The owner of each task in each generation.
-    owners: VecMap<(String, i32, TaskId), HostId>,
+    owners: VecMap<(String, Generation, TaskId), HostId>,
+    /// How often each group has been empty.
+    times_empty: VecMap<String, u32>,
     /// The events at which a coordinator reported each generation of each application.
     reported: VecMap<(String, i32), Vec<u64>>,
 }
 
 impl TaskOwnedOnce {
     /// Updates the instances with an event. Returns whether one has joined a generation or opened a task.
-    fn track_instance(&mut self, host: HostId, data: &EventData) -> bool {
+    fn track_instance(&mut self, host: HostId, data: &EventData, group: &str) -> bool {
         if matches!(data, EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End) {
             self.instances.remove(&host);
         }
         let EventData::Client(HistoryEvent::Stream(stream_event)) = data else { return false };
         let instance = self.instances.entry(host).or_default();
         match stream_event {
-            StreamEvent::Joined { generation, .. } => instance.generation = *generation,
+            StreamEvent::Joined { generation, .. } => {
+                let times_empty = self.times_empty.get(group).copied().unwrap_or(0);
+                instance.generation = Generation { times_empty, number: *generation };
+            }
             StreamEvent::Opened { task } => _ = instance.tasks.insert(*task),
             StreamEvent::Closed { task, .. } => _ = instance.tasks.remove(task),
             _ => {}
         }
         matches!(stream_event, StreamEvent::Joined { .. } | StreamEvent::Opened { .. })
-    }
-
-    /// Forgets the owners of an empty group, which can expire or be deleted and then counts its generations from the
-    /// start. Only an instance that is still in an earlier generation can conflict with those.
-    fn forget_generations(&mut self, group: &str) {
-        let is_in = |host, generation| {
-            self.instances.get(&host).is_some_and(|instance| instance.generation == generation)
-        };
-        self.owners.retain(|(name, generation, _), host| name != group || is_in(*host, *generation));
     }
 }
 
@@ -95,10 +99,12 @@ impl Check for TaskOwnedOnce {
             self.reported.entry((group.to_string(), *generation)).or_default().push(event.event);
         }
         if let Some(group) = emptied_group(event) {
-            self.forget_generations(group);
+            *self.times_empty.entry(group.to_owned()).or_default() += 1;
         }
-        let Some(host) = event.host.filter(|host| self.track_instance(*host, &event.data)) else { return };
-        let Some((name, _)) = model.config().stream_of(event) else { return };
+        let (Some(host), Some((name, _))) = (event.host, model.config().stream_of(event)) else { return };
+        if !self.track_instance(host, &event.data, name) {
+            return;
+        }
         let Instance { generation, tasks } = &self.instances[&host];
         for task in tasks {
             findings.count_comparison(1);
@@ -110,10 +116,10 @@ impl Check for TaskOwnedOnce {
                     previous_owner,
                     owner,
                     task: *task,
-                    generation: *generation,
+                    generation: generation.number,
                 };
                 // A coordinator that has lost a generation reuses its number.
-                let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
+                let reports = self.reported.get(&(name.clone(), generation.number)).into_iter().flatten();
                 let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
                 findings.anomaly(ObservedAnomaly::new(AnomalyKind::Rewind, scopes, problem));
             }
@@ -162,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn generation_is_reused_only_after_its_owner_has_stopped_and_the_group_was_empty() {
+    fn generation_is_reused_only_after_the_group_was_empty() {
         let reuse = |is_stopped: bool, is_empty: bool| {
             let mut trace = trace([(2, &[0]), (1, &[0])]);
             if is_stopped {
@@ -177,7 +183,7 @@ mod tests {
             );
             trace.outcome("task-owned-once")
         };
-        assert_eq!(reuse(true, true), Outcome::Held);
-        assert_eq!([reuse(true, false), reuse(false, true)], [Outcome::Violated; 2]);
+        assert_eq!([reuse(true, true), reuse(false, true)], [Outcome::Held; 2]);
+        assert_eq!([reuse(true, false), reuse(false, false)], [Outcome::Violated; 2]);
     }
 }
