@@ -442,7 +442,8 @@ impl<'a> Selector<'a> {
         let Observation::LogOpened { log, log_end, high_watermark, .. } = observation else { return };
         let Some((first, last)) = self.query.offsets else { return };
         let previous_end = self.state.replicas.get(host).map_or(0, |replica| replica.offsets.log_end);
-        let is_lost = log.partition == *partition && previous_end > first && *log_end <= last;
+        let is_shorter = log.partition == *partition && *log_end < previous_end;
+        let is_lost = is_shorter && previous_end > first && *log_end <= last;
         if !is_lost || at < self.window.start {
             return;
         }

@@ -221,7 +221,11 @@ impl Model {
             Some(chain) => replica.chain = chain,
             None => replica.chain.truncate(to),
         }
-        replica.start = if is_reset { to } else { replica.start };
+        if is_reset {
+            // The deletion of the old segments can be durable before the new one is.
+            replica.flushed = replica.flushed.min(replica.start);
+            replica.start = to;
+        }
         replica.local_start = replica.local_start.min(to);
         // A snapshot is on disk and committed before it takes the log's place.
         let is_snapshot = reason == TruncationReason::Snapshot;

@@ -374,6 +374,16 @@ mod tests {
         }
 
         #[test]
+        fn a_log_that_restarts_at_a_higher_offset_may_recover_empty() {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).node(0, Observation::Flushed { log: log(), up_to: 2 });
+            let reason = TruncationReason::OutOfRange;
+            trace.node(0, Observation::Truncated { log: log(), from: 2, to: 5, reason });
+            trace.crash(0, CrashMode::Power).open(0, 1, &[]);
+            assert_eq!(trace.outcome("recovery-is-prefix"), Outcome::Held);
+        }
+
+        #[test]
         fn an_unsynced_truncation_may_be_undone() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).truncate(0, 4, 2);
