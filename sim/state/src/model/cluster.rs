@@ -135,8 +135,7 @@ impl Model {
         let last_leader = log.last_leader;
         log.changed_at = event.at;
         let had_no_leader = before.as_ref().is_some_and(|before| before.leader.is_none());
-        log.has_changed_without_leader =
-            had_no_leader && state.leader.is_none() && !self.cluster.is_zookeeper_mode();
+        log.has_changed_without_leader = had_no_leader && state.leader.is_none();
         if !state.isr.is_empty() {
             log.leaderless = None;
         }

@@ -29,7 +29,8 @@ pub enum ElectionBlock {
     /// `ReplicationControlManager.handleBrokerUnfenced`.
     UnfencedBeforeCopy,
     /// A candidate of a partition without a leader was unfenced before it could lead, because its new disk was not
-    /// reported yet or it was no replica yet. The next election is a periodic one, or that at another unfencing.
+    /// reported yet or it was no replica yet. The next election is that at another unfencing or, with KRaft, a
+    /// periodic one.
     UnfencedTooEarly,
 }
 
@@ -258,7 +259,7 @@ impl ElectionBlock {
                 "the migration copied an ISR with a broker that was already fenced"
             }
             ElectionBlock::UnfencedBeforeCopy => "the migration copied the partition without a leader",
-            ElectionBlock::UnfencedTooEarly => "a new disk or replica waits for the next periodic election",
+            ElectionBlock::UnfencedTooEarly => "a new disk or replica waits for the next election",
         }
     }
 }

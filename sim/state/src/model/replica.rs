@@ -234,7 +234,7 @@ pub struct LogModel {
     pub start: Offset,
     /// The newest committed partition registration; `None` for the metadata log.
     pub partition: Option<PartitionSnapshot>,
-    /// Whether KRaft has changed the partition while it had no leader, and has unfenced no broker since.
+    /// Whether the controller has changed the partition while it had no leader, and has unfenced no broker since.
     pub has_changed_without_leader: bool,
     /// Whether a coordinator has ended a transaction without writing its marker to this log (KAFKA-20734).
     pub has_skipped_marker: bool,
