@@ -99,7 +99,7 @@ causes! {
     MarkerSkipped(marker_skipped::SkippedMarker),
     ShareGroup(shares::ShareCause),
     Tiering(TieringDefect),
-    SegmentsForgotten(tiered::ForgottenSegments),
+    SegmentsLost(tiered::LostSegments),
     Application(ApplicationError),
     Unknown(unknown::Unknown),
 }

@@ -99,8 +99,7 @@ impl Detector for Tiered {
     fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, labels: &mut Labels) {
         // Readers and followers can stop at the offsets that are in no tier.
         for &index in self.0.keys() {
-            let is_gap =
-                |label: &&Label| matches!(label.cause, Cause::Tiering(_) | Cause::SegmentsForgotten(_));
+            let is_gap = |label: &&Label| matches!(label.cause, Cause::Tiering(_) | Cause::SegmentsLost(_));
             let Some(gap) = labels.of(&Subject::Log(index)).find(is_gap).cloned() else { continue };
             for subject in [Subject::Log(index), Subject::Isr(index)] {
                 labels.add(gap.derive(subject.whole()).stalling());
@@ -123,7 +122,8 @@ impl Tiered {
                 for subject in [Subject::Remote(index), Subject::Log(index)] {
                     let scope = subject.over(*first..state.upload_end);
                     let loss = labels.get(branch).responsible.clone();
-                    labels.add(Label::new(ForgottenSegments, scope, event.event).with_responsible(loss));
+                    labels
+                        .add(Label::new(LostSegments::Forgotten, scope, event.event).with_responsible(loss));
                 }
             }
         }
@@ -194,6 +194,15 @@ impl TieredLog {
         labels: &mut Labels,
     ) {
         let log = model.log(index);
+        // A replica that still has a discarded branch relies on its segments, and can be elected uncleanly.
+        for (epoch, offsets) in segment.epoch_ranges() {
+            for fork in log.forks.iter().filter(|fork| fork.contains_batch(offsets.end - 1, epoch)) {
+                let text = format!("a remote segment of a discarded branch of {} is deleted", log.id);
+                let since = ContributingEvent::event(event, text);
+                let discarded = offsets.start.max(fork.offsets.start)..offsets.end;
+                add_loss(LostSegments::Unreferenced.into(), index, discarded, &since, labels);
+            }
+        }
         let began = log.remote.segments.get(&segment.id).and_then(|uploaded| uploaded.began);
         if began.is_none() && segment.offsets.end > log.start {
             // An earlier run of a served cluster may have turned tiered storage off.
@@ -327,11 +336,17 @@ impl Behaviour for TieringDefect {
     }
 }
 
-/// `__remote_log_metadata` has lost committed records about remote segments.
+/// How a loss of committed records has made remote segments unavailable.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ForgottenSegments;
+pub enum LostSegments {
+    /// `__remote_log_metadata` has lost the records about them.
+    Forgotten,
+    /// A leader without their epochs has deleted them. Source:
+    /// `RemoteLogManager.deleteLogSegmentsDueToLeaderEpochCacheTruncation`.
+    Unreferenced,
+}
 
-impl Behaviour for ForgottenSegments {
+impl Behaviour for LostSegments {
     const SITUATIONS: &[CauseRow] = &[];
 
     fn kind(&self) -> CauseKind {
@@ -348,6 +363,10 @@ impl Behaviour for ForgottenSegments {
     }
 
     fn text(&self) -> String {
-        "__remote_log_metadata lost the records of their remote segments".to_owned()
+        let text = match self {
+            LostSegments::Forgotten => "__remote_log_metadata lost the records of their remote segments",
+            LostSegments::Unreferenced => "an uncleanly elected leader deleted their remote segments",
+        };
+        text.to_owned()
     }
 }
