@@ -234,17 +234,22 @@ impl HashChain {
         self.hash_at(offset) == Some(hash)
     }
 
+    /// Returns whether this log continues one that ends at `end` with this hash and leader epoch. Within merged
+    /// batches, only the epoch is compared.
+    pub fn has_prefix(&self, end: Offset, hash: u64, epoch: LeaderEpoch) -> bool {
+        match self.hash_at(end) {
+            Some(found) => found == hash,
+            None => end < self.merged_end && self.epoch_at(end - 1) == Some(epoch),
+        }
+    }
+
     /// Returns the offset at which this log and `other` diverge. Within merged batches, only epochs are
     /// compared.
     pub fn divergence_offset(&self, other: &HashChain) -> Offset {
         if self.merged_end > other.merged_end {
             return other.divergence_offset(self);
         }
-        let is_shared = |link: &Link| match other.hash_at(link.end()) {
-            Some(hash) => hash == link.hash,
-            None => link.end() < other.merged_end && other.epoch_at(link.end() - 1) == Some(link.epoch),
-        };
-        let shared = self.count_while(is_shared);
+        let shared = self.count_while(|link| other.has_prefix(link.end(), link.hash, link.epoch));
         shared.checked_sub(1).map_or(self.start.max(other.start), |index| self.links[index].end())
     }
 

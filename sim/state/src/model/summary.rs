@@ -130,7 +130,10 @@ impl Model {
                 || u128::try_from(settings.retention_ms).is_ok_and(|ms| ms <= oldest)
         };
         let is_requested = config.plan.operations().any(|operation| matches!(operation, Operation::DeleteRecords { partition, .. } if partition.topic == topic));
-        if !(is_set(&expires) || is_changed("retention") || is_requested) {
+        // A replica of a tiered topic recovers a log that begins at a local segment, so that boundary must be known.
+        let is_tiered = is_set(&|settings| settings.is_tiered) || is_changed("remote.storage");
+        let is_ever_deleted = is_set(&expires) || is_changed("retention") || is_requested || is_tiered;
+        if !is_ever_deleted {
             Mergeable::All
         } else if writers().any(|producer| !producer.is_idempotent() || producer.resends) {
             // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted

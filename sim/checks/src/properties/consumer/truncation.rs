@@ -98,9 +98,10 @@ impl TruncationNoticed {
         {
             return false;
         }
-        !log.committed.has_hash_at(position.next, position.hash)
-            && !all_contents(log)
-                .any(|chain| chain.has_hash_at(position.next, position.hash) && chain.end() > first)
+        let has_read_part =
+            |chain: &HashChain| chain.has_prefix(position.next, position.hash, position.epoch);
+        !has_read_part(&log.committed)
+            && !all_contents(log).any(|chain| has_read_part(chain) && chain.end() > first)
     }
 
     /// Returns whether the consumer's last records were truncated, and position validation must have shown
@@ -109,6 +110,7 @@ impl TruncationNoticed {
     fn must_seek(position: ReadPosition, log: &LogModel, model: &Model) -> bool {
         log.start < position.next
             && log.forks.iter().any(|fork| fork.contains_batch(position.next - 1, position.epoch))
+            && log.committed.epoch_end(position.epoch) < position.next
             && log.takeover.resumed_epoch < position.epoch
             && model
                 .deleted_logs(&log.id.partition)

@@ -65,6 +65,16 @@ fn summaries_change_no_result() {
 }
 
 #[test]
+fn a_tiered_replica_can_restart_after_its_records_are_summarised() {
+    assert_same_results([962].into_iter());
+}
+
+#[test]
+fn a_consumer_can_read_summarised_records_again() {
+    assert_same_results([140, 1336].into_iter());
+}
+
+#[test]
 fn a_deletion_into_a_batch_counts_its_deleted_records() {
     let text = "format = 1
         name = 'a'
