@@ -69,7 +69,7 @@ fn false_stalls(run: &RunOutcome) -> Vec<String> {
                 .any(|member| member.group == *id && run.plan.host_name(member.host) == name)
         };
         for stall in group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing) {
-            // What an evicted member finishes is no progress of the group.
+            // What an evicted member finishes is no progress of the group, and no longer new when it is repeated.
             let mut highest = 0;
             let mut evicted = BTreeSet::new();
             let progress = history(run).find(|(at, name, data)| {
@@ -79,18 +79,17 @@ fn false_stalls(run: &RunOutcome) -> Vec<String> {
                 if matches!(data, HistoryEvent::GroupAssigned { .. }) {
                     evicted.remove(name);
                 }
-                let (partition, end) = if evicted.contains(name) {
-                    return false;
-                } else {
-                    match data {
-                        HistoryEvent::Processed { partition, offsets } => (partition, offsets.1),
-                        HistoryEvent::RecordProcessed { partition, offset } => (partition, offset + 1),
-                        _ => return false,
-                    }
+                let (partition, end) = match data {
+                    HistoryEvent::Processed { partition, offsets } => (partition, offsets.1),
+                    HistoryEvent::RecordProcessed { partition, offset } => (partition, offset + 1),
+                    _ => return false,
                 };
                 let is_new = end > highest && partition.to_string() == stall.partition && is_member(*name);
-                highest = if is_new { end } else { highest };
-                is_new && stall.from_us + SLACK_US < *at && at + SLACK_US < stall.to_us
+                if is_new {
+                    highest = end;
+                }
+                let is_during_stall = stall.from_us + SLACK_US < *at && at + SLACK_US < stall.to_us;
+                is_new && is_during_stall && !evicted.contains(name)
             });
             found.extend(progress.map(|(at, name, _)| {
                 format!(
