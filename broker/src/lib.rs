@@ -51,7 +51,9 @@
 //! use kafkasim_broker::trace::Observation::ControllerActive;
 //! use kafkasim_broker::{MemoryDisk, Node, ids::NodeId, testing, time::Instant};
 //!
-//! let (mut disk, mut out, mut now) = (MemoryDisk::new(), Effects::default(), Instant::ZERO);
+//! let mut disk = MemoryDisk::new();
+//! let mut out = Effects::default();
+//! let mut now = Instant::ZERO;
 //! let config = testing::quorum_config(NodeId(0), &[NodeId(0)]);
 //! let mut node = Node::boot(config, &mut disk, now, 1, &mut out).unwrap();
 //! for _ in 0..20 {

@@ -35,7 +35,8 @@
 //! let query = "CREATE STREAM orders (id STRING KEY, amount BIGINT);
 //!              SELECT id, SUM(amount) FROM orders GROUP BY id;";
 //! let topology = Topology::new("totals", compile(query, &[]).unwrap());
-//! let (mut driver, orders) = (Driver::new(&topology), topology.find("orders").unwrap());
+//! let mut driver = Driver::new(&topology);
+//! let orders = topology.find("orders").unwrap();
 //! let order = || RawRecord { key: Some("a".into()), value: Some(r#"{"amount":5}"#.into()), timestamp: 0 };
 //! driver.pipe(orders, order());
 //! let (_, total) = driver.pipe(orders, order()).pop().unwrap();
