@@ -36,7 +36,12 @@ pub(crate) fn result(change: &AdvisedChange, report: &Report) -> String {
         _ => "untested".to_owned(),
     };
     if let Some(worst) = change.new_effects.first() {
-        text += &format!(", but {worst}");
+        // Unlike the reduction, its size is that of one seed.
+        if change.other_seeds.is_empty() {
+            text += &format!(", but {worst}");
+        } else {
+            text += &format!(", but on seed {} {worst}", report.run.seed);
+        }
     } else if let Some((seed, price)) =
         change.other_seeds.iter().find_map(|rerun| Some((rerun.seed, rerun.harm.as_ref()?)))
     {
