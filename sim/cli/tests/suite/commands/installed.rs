@@ -7,10 +7,14 @@ use tempfile::TempDir;
 
 use crate::support::{CommandOutput, TINY, directory, kafkasim, read, root};
 
-/// The pages whose commands run here. The other guides have tests of their own.
-const PAGES: [&str; 7] = [
-    "README.md",
-    "docs/tutorial.md",
+/// The page whose TOML blocks add up to `orders.toml`.
+const TUTORIAL: &str = "docs/tutorial.md";
+
+/// The pages whose console blocks show exact output.
+const FIRST_PAGES: [&str; 2] = ["README.md", TUTORIAL];
+
+/// The other pages whose commands run here. The remaining guides have tests of their own.
+const OTHER_PAGES: [&str; 5] = [
     "docs/concepts/determinism.md",
     "docs/guides/debugging.md",
     "docs/guides/searching.md",
@@ -45,11 +49,20 @@ impl Shell {
         self.command(line).output().unwrap().into()
     }
 
-    /// Runs a documented command, then every `run` and `replay` command that it prints.
-    fn follow(&self, line: &str) {
+    /// Runs a documented command, then every `run` and `replay` command that it prints. Its output must have the `shown`
+    /// lines, in this order.
+    fn follow(&self, line: &str, shown: &[&str]) {
         let code = line.split_once("exit code ").map_or(0, |(_, code)| code.parse().unwrap());
         let ended = self.run(&line.replace("--time 10m", "--runs 30"));
         assert_eq!(ended.code, Some(code), "{line}: {}", ended.err);
+        let mut output = ended.out.lines();
+        for expected in shown {
+            assert!(
+                output.any(|found| found == *expected),
+                "{line}: expected `{expected}` in:\n{}",
+                ended.out
+            );
+        }
         let start = |text: &str| text.find("kafkasim run ").or(text.find("kafkasim replay "));
         for printed in ended.out.replace("\\\n", "").lines().filter_map(|text| Some(&text[start(text)?..])) {
             let ended = self.run(printed);
@@ -81,30 +94,52 @@ fn command_of<'a>(page: &str, line: &'a str) -> Option<&'a str> {
     command.starts_with("kafkasim ").then_some(command)
 }
 
-/// Runs the selected commands of each page in order, in a new directory, and returns their number.
-fn follow_pages(pages: &[&str], is_selected: impl Fn(&str) -> bool) -> usize {
-    let follow = |page: &str| {
-        let text = read(&root(), page);
-        let shell = Shell::new();
-        let lines: Vec<&str> =
-            text.lines().filter_map(|line| command_of(page, line)).filter(|line| is_selected(line)).collect();
-        for line in &lines {
-            if line.starts_with("kafkasim serve") { shell.serve(line) } else { shell.follow(line) }
+/// Returns the lines up to the next command or the end of the code block.
+fn block_from<'a>(lines: &[&'a str]) -> Vec<&'a str> {
+    lines.iter().copied().take_while(|line| !line.starts_with("```") && !line.starts_with("$ ")).collect()
+}
+
+/// Runs the selected commands of a page in order, in a new directory, and returns their number.
+fn follow_page(page: &str, is_selected: impl Fn(&str) -> bool) -> usize {
+    let text = read(&root(), page);
+    let lines: Vec<&str> = text.lines().collect();
+    let shell = Shell::new();
+    let mut scenario = String::new();
+    let mut count = 0;
+    for (index, line) in lines.iter().enumerate() {
+        let rest = &lines[index + 1..];
+        if page == TUTORIAL && *line == "```toml" {
+            scenario += &(block_from(rest).join("\n") + "\n");
+            std::fs::write(shell.dir.path().join("orders.toml"), &scenario).unwrap();
         }
-        lines.len()
-    };
-    pages.iter().copied().map(follow).sum()
+        let Some(command) = command_of(page, line).filter(|command| is_selected(command)) else { continue };
+        count += 1;
+        if command.starts_with("kafkasim serve") {
+            shell.serve(command);
+            continue;
+        }
+        let mut shown = Vec::new();
+        if FIRST_PAGES.contains(&page) && line.starts_with("$ ") {
+            shown = block_from(rest);
+            shown.retain(|line| *line != "...");
+        }
+        shell.follow(command, &shown);
+    }
+    count
 }
 
 #[test]
 fn the_quick_commands_of_the_first_pages_work() {
-    assert!(follow_pages(&PAGES[..2], |line| !SLOW.iter().any(|word| line.contains(word))) >= 15);
+    let is_quick = |line: &str| !SLOW.iter().any(|word| line.contains(word));
+    let count: usize = FIRST_PAGES.iter().map(|page| follow_page(page, is_quick)).sum();
+    assert!(count >= 15, "{count} commands");
 }
 
 #[test]
 #[ignore = "a campaign"]
 fn every_command_of_the_documentation_works() {
-    assert!(follow_pages(&PAGES, |_| true) >= 38);
+    let count: usize = FIRST_PAGES.iter().chain(&OTHER_PAGES).map(|page| follow_page(page, |_| true)).sum();
+    assert!(count >= 38, "{count} commands");
 }
 
 #[test]
