@@ -581,18 +581,22 @@ mod tests {
         }
 
         #[test]
-        fn only_an_unknown_member_shows_that_a_group_restarted_before_a_coordinator_change() {
+        fn a_late_report_or_an_unknown_member_shows_that_a_group_restarted_before_a_coordinator_change() {
             let held = Outcome::Held;
             let violated = Outcome::Violated;
-            for (next, found, wanted) in
-                [(1, "c", held), (1, "a", violated), (0, "c", held), (0, "a", violated)]
+            for (is_reported, next, found, wanted) in
+                [(false, 1, "c", held), (false, 1, "a", violated), (true, 1, "a", held), (true, 0, "a", held)]
             {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
                     .coordinate(0)
                     .update_members(1, &[("a", Some(1), &[])])
                     .update_members(3, &[("a", None, &[]), ("b", Some(3), &[])]);
-                trace.coordinate(1).update_members(0, &[]).coordinate(next);
+                trace.coordinate(1);
+                if is_reported {
+                    trace.update_members(0, &[]);
+                }
+                trace.coordinate(next);
                 let members = vec![MemberSnapshot {
                     member: found.into(),
                     instance: None,
