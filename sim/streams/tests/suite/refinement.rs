@@ -59,13 +59,17 @@ fn sample(rng: &mut ChaCha8Rng, timestamp: i64) -> Record {
     Record::new(key, if rng.gen_ratio(1, 10) { Value::Null } else { row }, timestamp)
 }
 
+/// Returns the size of the record cache. A third of the seeds have none.
+fn cache_bytes(seed: u64) -> u64 {
+    seed % 3 * 500
+}
+
 /// Returns all topics after processing 300 records, each up to `disorder` seconds out of order. The task is
 /// occasionally restored from its changelogs.
 fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-    let cache_bytes = seed % 3 * 500;
     let mut logs: Logs = vec![vec![Vec::new()]; topology.topics.len()];
-    let mut task = Task::new(cache_bytes);
+    let mut task = Task::new(cache_bytes(seed));
     let mut begun = BTreeSet::new();
     for n in 1..=300 {
         let timestamp = (n / 3 + rng.gen_range(0..=disorder)) * 1_000 + rng.gen_range(0..2);
@@ -88,7 +92,7 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
         }
         if n % 60 == 0 {
             begun.clear();
-            for (id, old) in std::mem::replace(&mut task, Task::new(cache_bytes)).stores {
+            for (id, old) in std::mem::replace(&mut task, Task::new(cache_bytes(seed))).stores {
                 let store = task.stores.entry(id).or_default();
                 for entry in &logs[id][0] {
                     store.put(&entry.record);
@@ -120,7 +124,12 @@ fn assert_results_agree(seeds: u64) {
     for query in QUERIES {
         let topology = topology(query);
         for seed in 0..seeds {
-            assert_eq!(differences(&topology, &run(&topology, seed, 4)), [], "{query}, seed {seed}");
+            let mut within_grace = differences(&topology, &run(&topology, seed, 4));
+            if cache_bytes(seed) > 0 {
+                // Kafka Streams does the same: findings/cached-table-join-keeps-row.sh.
+                within_grace.retain(|difference| difference.cause != Some(DifferenceCause::DeletedTogether));
+            }
+            assert_eq!(within_grace, [], "{query}, seed {seed}");
             for difference in differences(&topology, &run(&topology, seed, 20)) {
                 causes
                     .push(difference.cause.unwrap_or_else(|| panic!("{query}, seed {seed}: {difference:?}")));
