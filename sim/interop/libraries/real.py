@@ -84,10 +84,17 @@ class Application:
         return [words[2 if event == "processed" else 1].strip('"') for words in self.lines if words[0] == event]
 
 
-def inject(cluster, application, faults):
+def resume(cluster, application, condition):
+    """Ends the pause of a client as soon as the condition holds, if there is one."""
+    if condition:
+        cluster.request("/wait", {"condition": condition})
+    application.process.send_signal(signal.SIGCONT)
+
+
+def inject(cluster, application, situation):
     """Injects each fault at its time. A fault on the client is a signal to its process."""
     start = time.monotonic()
-    for fault in faults:
+    for fault in situation["faults"]:
         time.sleep(max(0, start + fault["at"] - time.monotonic()))
         action = next((key for key, target in fault.items() if target == "client(g-0)"), None)
         if action is None:
@@ -98,7 +105,8 @@ def inject(cluster, application, faults):
         else:
             application.process.send_signal(SIGNALS[action])
             if action == "pause":
-                threading.Timer(int(fault["for"].removesuffix("s")), application.process.send_signal, [signal.SIGCONT]).start()
+                seconds = int(fault["for"].removesuffix("s"))
+                threading.Timer(seconds, resume, [cluster, application, situation.get("resumes_when")]).start()
 
 
 def read_log(cluster):
@@ -117,7 +125,7 @@ def produce(cluster, run):
     settings = {"client_id": "p-0", "config": run.config, "records": run.situation["records"], "interval_ms": run.situation["interval_ms"]}
     producer = Application(cluster, run.library, "produce", settings, report)
     producer.await_ready()
-    inject(cluster, producer, run.situation["faults"])
+    inject(cluster, producer, run.situation)
     producer.await_exit()
     acked, failed, log = producer.values("acked"), producer.values("failed"), read_log(cluster)
     assert len(acked + failed) == settings["records"], f"the producer logged {len(acked + failed)} results, expected {settings['records']}"
@@ -143,7 +151,7 @@ def consume(cluster, run):
     settings = {"client_id": "p-0", "config": {"acks": "all", "retries": 1000}} | {key: situation[key] for key in ("records", "interval_ms")}
     writer = Application(cluster, *(("franz-go", "transact") if situation["is_transactional"] else ("sarama", "produce")), settings)
     writer.await_ready()
-    inject(cluster, member, situation["faults"])
+    inject(cluster, member, situation)
     writer.await_exit()
     log, deadline = read_log(cluster), time.monotonic() + TIMEOUT
     while log[-1] not in member.values("processed") and time.monotonic() < deadline:
