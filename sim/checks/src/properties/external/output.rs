@@ -1,6 +1,7 @@
 //! `application-output`: a real application neither drops nor repeats records.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::ops::Range;
 
 use broker::ids::TopicPartition;
@@ -32,8 +33,36 @@ struct Harmed {
     topic: String,
     error: ApplicationError,
     periods: Vec<Range<Instant>>,
+    /// The number of records that were harmed on each occasion.
+    occasions: BTreeMap<Occasion, usize>,
     /// The partition and the offset of one of them, if they are input records.
     example: Option<String>,
+}
+
+/// When a record was harmed.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Occasion {
+    WithoutFault,
+    /// During the fault with this id.
+    Fault(String),
+    /// Unknown: no group has committed the input record, so the application may never have read it.
+    NeverCommitted,
+}
+
+impl Occasion {
+    fn during(period: &Range<Instant>, model: &Model) -> Occasion {
+        model.faults_during(period).into_iter().next().map_or(Occasion::WithoutFault, Occasion::Fault)
+    }
+}
+
+impl fmt::Display for Occasion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Occasion::WithoutFault => f.write_str("with no fault active"),
+            Occasion::Fault(id) => write!(f, "during {id}"),
+            Occasion::NeverCommitted => f.write_str("never committed by a group"),
+        }
+    }
 }
 
 /// Collects the harm of a run.
@@ -68,13 +97,7 @@ impl Check for ApplicationOutput {
                     .logs_of(&output.topic)
                     .any(|log| log.written_between(0, log.committed.end(), true) > 0)
                 {
-                    let error = ApplicationError::EmptyOutput;
-                    collector.harmed.push(Harmed {
-                        topic: output.topic.clone(),
-                        error,
-                        periods: Vec::new(),
-                        example: None,
-                    });
+                    collector.harmed.push(Harmed::new(&output.topic, ApplicationError::EmptyOutput));
                 }
             }
         }
@@ -91,20 +114,30 @@ impl Check for ApplicationOutput {
 }
 
 impl Collector<'_> {
-    fn add(&mut self, topic: &str, error: ApplicationError, period: Range<Instant>) -> &mut Harmed {
+    fn harmed(&mut self, topic: &str, error: ApplicationError) -> &mut Harmed {
         let existing = self.harmed.iter().position(|harmed| harmed.topic == topic && harmed.error == error);
         let index = existing.unwrap_or(self.harmed.len());
         if existing.is_none() {
-            self.harmed.push(Harmed { topic: topic.to_owned(), error, periods: Vec::new(), example: None });
+            self.harmed.push(Harmed::new(topic, error));
         }
-        self.harmed[index].periods.push(period);
         &mut self.harmed[index]
     }
 
+    fn add(&mut self, topic: &str, error: ApplicationError, period: Range<Instant>) {
+        let occasion = Occasion::during(&period, self.model);
+        self.harmed(topic, error).add(period, occasion);
+    }
+
     fn add_record(&mut self, record: InputRecord, error: ApplicationError) {
-        let period = self.model.external().progress.processing_period(record, self.model);
+        let progress = &self.model.external().progress;
+        let period = progress.processing_period(record, self.model);
+        let occasion = match progress.committed_at(record) {
+            Some(_) => Occasion::during(&period, self.model),
+            None => Occasion::NeverCommitted,
+        };
         let partition = &self.model.log(record.0).id.partition;
-        let harmed = self.add(&partition.topic, error, period);
+        let harmed = self.harmed(&partition.topic, error);
+        harmed.add(period, occasion);
         harmed.example.get_or_insert_with(|| format!("{partition}@{}", record.1));
     }
 
@@ -177,6 +210,16 @@ impl Collector<'_> {
 }
 
 impl Harmed {
+    fn new(topic: &str, error: ApplicationError) -> Harmed {
+        let topic = topic.to_owned();
+        Harmed { topic, error, periods: Vec::new(), occasions: BTreeMap::new(), example: None }
+    }
+
+    fn add(&mut self, period: Range<Instant>, occasion: Occasion) {
+        self.periods.push(period);
+        *self.occasions.entry(occasion).or_default() += 1;
+    }
+
     fn into_anomaly(self, end: &EndOfRun, model: &Model) -> ObservedAnomaly {
         use ApplicationError::*;
         let kind = match self.error {
@@ -193,28 +236,20 @@ impl Harmed {
         evidence.push(ContributingEvent::at(end.event, first.start, problem.to_string()));
         let mut anomaly =
             ObservedAnomaly::new(kind, [], problem).in_topic(&self.topic).with_evidence(evidence);
-        anomaly.detail = self.faults(model);
+        anomaly.detail = self.describe_occasions();
         anomaly.with_record_count(self.periods.len() as u64).caused_by(self.error)
     }
 
-    /// Says how many of the records were harmed during which faults, and names one.
-    fn faults(&self, model: &Model) -> String {
+    /// Says how many of the records were harmed on which occasions, and names one.
+    fn describe_occasions(&self) -> String {
         const LISTED: usize = 3;
-        let mut counts = BTreeMap::<Option<String>, usize>::new();
-        for period in &self.periods {
-            *counts.entry(model.faults_during(period).into_iter().next()).or_default() += 1;
-        }
-        let mut counts: Vec<_> = counts.into_iter().collect();
-        counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        let mut counts: Vec<_> = self.occasions.iter().collect();
+        counts.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
         let mut parts = Vec::new();
-        for (fault, count) in counts.iter().take(LISTED) {
-            let count = if counts.len() == 1 { String::new() } else { format!("{count} ") };
-            parts.push(match fault {
-                Some(id) => format!("{count}during {id}"),
-                None => format!("{count}with no fault active"),
-            });
+        for (occasion, count) in counts.iter().take(LISTED) {
+            parts.push(if counts.len() == 1 { occasion.to_string() } else { format!("{count} {occasion}") });
         }
-        let rest: usize = counts.iter().skip(LISTED).map(|(_, count)| count).sum();
+        let rest: usize = counts.iter().skip(LISTED).map(|(_, count)| **count).sum();
         if rest > 0 {
             parts.push(format!("{rest} at other times"));
         }

@@ -177,12 +177,17 @@ impl CommandProgress {
         appends[..appends.partition_point(|(base, _)| *base <= offset)].last().map(|(_, at)| *at)
     }
 
-    /// Returns the time from the append of an input record to the first commit of a later offset.
-    pub fn processing_period(&self, record @ (log, offset): InputRecord, model: &Model) -> Range<Instant> {
+    /// Returns when a group first committed an offset after an input record, if one has.
+    pub fn committed_at(&self, (log, offset): InputRecord) -> Option<Instant> {
         let histories = self.groups.iter().filter(|((group_log, _), _)| *group_log == log);
         let commits =
             histories.filter_map(|(_, history)| history.commits.iter().find(|commit| commit.to > offset));
-        let end = commits.map(|commit| commit.at).min().unwrap_or(model.now());
+        commits.map(|commit| commit.at).min()
+    }
+
+    /// Returns the time from the append of an input record to its commit, or until now if it has not been committed.
+    pub fn processing_period(&self, record: InputRecord, model: &Model) -> Range<Instant> {
+        let end = self.committed_at(record).unwrap_or(model.now());
         self.appended_at(record).unwrap_or(end)..end
     }
 

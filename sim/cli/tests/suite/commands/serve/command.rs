@@ -103,6 +103,7 @@ fn application(behaviour: &str) -> ! {
                 ("repeats", 3) => (0..2).for_each(|_| send("invoices", order)),
                 ("exits", 10) if first_offset < 10 => std::process::exit(1),
                 ("crashes", 10) => std::process::exit(1),
+                ("quits", 10) => std::process::exit(0),
                 ("dies", 10) if first_offset < 10 => sleep(Duration::from_secs(100_000)),
                 ("stalls", 10) => {
                     sleep(Duration::from_secs(70));
@@ -170,6 +171,16 @@ fn input_without_output_is_harm() {
         "1 during fault-1",
     ];
     assert_has(&summary, &parts);
+}
+
+#[test]
+fn input_that_was_never_committed_is_not_attributed_to_a_fault() {
+    let fault = "fault=[{ when = 'acked(orders) >= 15', pause = 'broker(0)', for = '1s' }]";
+    let summary = test("quits", &["--set", fault], 1);
+    assert_has(
+        &summary,
+        &["10 missing from the output", "(never committed by a group, such as orders/0@10)"],
+    );
 }
 
 #[test]
