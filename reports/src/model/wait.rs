@@ -34,6 +34,8 @@ wait_reasons! {
     ZookeeperWriteBehind = "brokers in ZooKeeper mode did not get the KRaft controller's changes";
     /// The migration or its rollback has left the partition in a state that the controller does not change.
     ElectionBlocked = "no leader or ISR change";
+    /// The topic has been deleted, and has not been re-created with this partition.
+    PartitionDeleted = "the partition had been deleted";
     /// No replica that may become the leader is available.
     NoEligibleReplica = "no replica eligible to lead";
     /// The ISR is smaller than `min.insync.replicas`, so the leader responds with `NOT_ENOUGH_REPLICAS`.

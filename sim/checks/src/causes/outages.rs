@@ -52,10 +52,9 @@ impl Outages {
             self.write_behind = write_behind(model);
             self.update_all(model);
         }
-        for log in step.topic_deletion.iter().flat_map(|deletion| model.logs_of(&deletion.topic)) {
-            if let Some(history) = model.index_of(&log.id).and_then(|index| self.history.get_mut(&index)) {
-                history.push((model.now(), None));
-            }
+        let deleted = step.topic_deletion.iter().flat_map(|deletion| model.logs_of(&deletion.topic));
+        for index in deleted.filter_map(|log| model.index_of(&log.id)) {
+            self.record(index, Some(WaitReason::PartitionDeleted.into()), model);
         }
         if let Some(change) = &step.partition {
             self.on_partition_changed(change.log, change.before.as_ref(), model);
@@ -179,6 +178,12 @@ impl Outages {
 
     fn on_partition_changed(&mut self, index: usize, before: Option<&PartitionSnapshot>, model: &Model) {
         let log = model.log(index);
+        if before.is_none() {
+            let predecessors = model.deleted_logs(&log.id.partition);
+            for predecessor in predecessors.filter_map(|log| model.index_of(&log.id)) {
+                self.record(predecessor, None, model);
+            }
+        }
         // A leader behind a network fault that removes followers from the ISR has been waiting for them.
         if let Some((before, now)) = before.zip(log.partition.as_ref())
             && before.leader == now.leader
@@ -224,7 +229,10 @@ impl Outages {
     }
 
     fn update(&mut self, index: usize, model: &Model) {
-        let cause = self.current_cause(index, model);
+        self.record(index, self.current_cause(index, model), model);
+    }
+
+    fn record(&mut self, index: usize, cause: Option<WriteWait>, model: &Model) {
         if cause.is_none() && self.is_available(index) {
             return;
         }

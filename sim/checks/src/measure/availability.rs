@@ -51,7 +51,7 @@ pub(super) struct AvailabilityTracker {
     /// The time at which a record last failed.
     failed_at: Instant,
     /// When the outage of that record's producer ended, if another partition or a stale leader has acknowledged its
-    /// records since.
+    /// records since, or it has aborted its transaction.
     producer_recovered_at: Option<Instant>,
     /// The highest `linger.ms` of the partition's producers. A wait that it explains is not an outage.
     linger: Duration,
@@ -189,6 +189,11 @@ impl AvailabilityTracker {
         let has_waited = sent_at.is_some_and(|sent| at - sent >= STALL_THRESHOLD + self.linger);
         self.producer_recovered_at =
             Some(if has_waited { at } else { self.failed_at.max(healed_at.unwrap_or_default()) });
+    }
+
+    /// Records that a producer has aborted the transaction in which its sends had failed, so that it can write again.
+    pub fn on_transaction_aborted(&mut self, at: Instant) {
+        self.producer_recovered_at.get_or_insert(at);
     }
 
     /// Returns the earliest time at which an outage can have ended in which every record failed.

@@ -308,6 +308,11 @@ impl Meter {
                 let acked = AckedRecords { partition, acks: *acks, base_offset: *base_offset, values };
                 self.on_acked(host, acked, model, observer)
             }
+            HistoryEvent::TransactionEnded { is_committed: Some(false) } => {
+                for partition in self.failing.get(&host).into_iter().flatten() {
+                    self.partitions.entry(partition.clone()).or_default().on_transaction_aborted(event.at);
+                }
+            }
             HistoryEvent::Polled { partition, records, .. } => {
                 let Some(tracker) = self.partitions.get_mut(partition) else { return };
                 if model.config().is_standalone_consumer(host) {
