@@ -14,7 +14,7 @@ pub use offsets::ReplicaOffsets;
 
 use broker::SHUTTING_DOWN;
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
+use broker::ids::{BrokerEpoch, LeaderEpoch, LogId, NodeId, Offset};
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use broker::release::Release;
 use broker::trace::{Load, MetadataEvent, Observation};
@@ -33,6 +33,8 @@ pub struct Broker {
     /// The incarnation in which the broker registered. In ZooKeeper mode it is `None` until the controller has
     /// noticed the registration, and has sent its first request.
     incarnation: Option<u32>,
+    /// The broker epoch of the registration.
+    epoch: BrokerEpoch,
     is_unregistered: bool,
 }
 
@@ -289,11 +291,12 @@ impl ClusterNodes {
     fn registration(&mut self, quorum: MetadataQuorum, record: &MetadataEvent) {
         let is_kraft = quorum == MetadataQuorum::KRaft;
         match record {
-            MetadataEvent::BrokerRegistered { broker, .. } => {
+            MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
                 let incarnation = self.host_of(*broker).map_or(0, |host| self.incarnation(host));
                 let new = Broker {
                     is_fenced: true,
                     incarnation: is_kraft.then_some(incarnation),
+                    epoch: *broker_epoch,
                     // A broker whose session has expired during its controlled shutdown continues with that.
                     is_shutting_down: !is_kraft
                         && self.host_of(*broker).is_some_and(|host| self.is_shutting_down(host)),
@@ -367,13 +370,21 @@ impl ClusterNodes {
     }
 
     /// Returns the broker on this host if the event, which has not been applied yet, is its first request from
-    /// the ZooKeeper controller since it registered.
+    /// the ZooKeeper controller for its current registration. Until the broker has learned its new epoch, it also
+    /// applies requests for the previous one.
     pub fn noticed_broker(&self, host: HostId, event: &Observation) -> Option<NodeId> {
-        let Observation::ZkMode(ZkModeEvent::ControlRequest { error: None, is_kraft: false, .. }) = event
+        let Observation::ZkMode(ZkModeEvent::ControlRequest {
+            error: None,
+            is_kraft: false,
+            broker_epoch,
+            ..
+        }) = event
         else {
             return None;
         };
-        let is_new = |broker: &Broker| !broker.is_fenced && broker.incarnation.is_none();
+        let is_new = |broker: &Broker| {
+            !broker.is_fenced && broker.incarnation.is_none() && broker.epoch == *broker_epoch
+        };
         self.node_of(host).filter(|node| self.zookeeper.brokers.get(node).is_some_and(is_new))
     }
 
