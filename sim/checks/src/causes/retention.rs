@@ -122,7 +122,8 @@ fn time_retention_limit(
     let ms = retention(log, host, model, |config| config.retention_ms)?;
     let writers =
         model.config().producers.iter().filter(|producer| producer.topic == *log.id.partition.topic);
-    let spread = writers.map(|producer| producer.limits.timestamp_spread_ms()).max().unwrap_or(0);
+    // Other writers, such as MirrorMaker, keep the timestamps of their input, which can be any time apart.
+    let spread = writers.map(|producer| producer.limits.timestamp_spread_ms()).max().unwrap_or(i64::MAX);
     let old = log.batches(chain, from..chain.end()).take_while(|batch| {
         let kept: i64 =
             log.compacted.retained_ranges(batch.base, batch.end()).map(|(from, to)| to - from).sum();
