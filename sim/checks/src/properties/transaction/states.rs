@@ -44,6 +44,8 @@ enum StateViolation {
 #[derive(Debug, Default)]
 pub struct TransactionStates {
     reported: VecMap<(HostId, Arc<str>), Reported>,
+    /// The highest epoch of each producer ID that any coordinator has given to a producer.
+    given_epochs: VecMap<ProducerId, ProducerEpoch>,
     has_had_version_2: bool,
 }
 
@@ -74,6 +76,11 @@ fn is_valid_transition(before: TransactionState, state: TransactionState) -> boo
     }
 }
 
+/// Returns whether a state shows that a producer has the epoch.
+fn is_in_use(state: TransactionState) -> bool {
+    matches!(state, TransactionState::Empty | TransactionState::Ongoing)
+}
+
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
 fn is_fencing_abort(before: &Reported, after: &Reported) -> bool {
     (before.state, after.state) == (TransactionState::Ongoing, TransactionState::PrepareAbort)
@@ -95,7 +102,7 @@ fn check_transition(
     if id == next_id && next_epoch < epoch {
         return Some(StateViolation::EpochDecreased { epoch, next_epoch });
     }
-    if after.is_fencing_epoch && matches!(after.state, TransactionState::Empty | TransactionState::Ongoing) {
+    if after.is_fencing_epoch && is_in_use(after.state) {
         return Some(StateViolation::FencingEpochReused { state: after.state, epoch });
     }
     let since = before.written_after?;
@@ -109,6 +116,19 @@ fn check_transition(
     }
 
     Some(StateViolation::ExpiredEarly { idle })
+}
+
+impl TransactionStates {
+    /// Returns whether no producer may have the epoch after a change. A coordinator that has lost state can abort in an
+    /// epoch that a producer already has.
+    fn is_fencing_epoch(&self, before: &Reported, after: &Reported) -> bool {
+        if before.producer == after.producer {
+            return before.is_fencing_epoch;
+        }
+        let (id, epoch) = after.producer;
+        let was_given = self.given_epochs.get(&id).is_some_and(|given| *given >= epoch);
+        !self.has_had_version_2 && !was_given && is_fencing_abort(before, after)
+    }
 }
 
 impl Check for TransactionStates {
@@ -145,13 +165,16 @@ impl Check for TransactionStates {
                 };
                 if let Some(before) = before {
                     findings.count_comparison(1);
-                    after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
-                        || !self.has_had_version_2 && is_fencing_abort(before, &after);
+                    after.is_fencing_epoch = self.is_fencing_epoch(before, &after);
                     if let Some(problem) = check_transition(transactional_id, before, &after, model) {
                         let log = model.transaction_log(transactional_id);
                         let problem = Problem::by(format!("transactional id {transactional_id}"), problem);
                         findings.report(event, model, log, problem);
                     }
+                }
+                if is_in_use(state) {
+                    let given = self.given_epochs.entry(producer_id).or_default();
+                    *given = producer_epoch.max(*given);
                 }
                 self.reported.insert(key, after);
             }
@@ -217,6 +240,16 @@ mod tests {
             let complete = (0, aborted, CompleteAbort, 0);
             let changes = [(0, 1, Ongoing, 0), prepared, complete, (0, next, Empty, 0)];
             assert_eq!(outcome_with(level, &changes), expected, "{level} {aborted} {next}");
+        }
+    }
+
+    #[test]
+    fn a_producer_keeps_an_epoch_that_the_coordinator_has_lost() {
+        let after_loss =
+            [(1, 0, Ongoing, 0), (1, 1, PrepareAbort, 0), (1, 1, CompleteAbort, 0), (1, 1, Ongoing, 0)];
+        for (given, expected) in [(1, Held), (0, Violated)] {
+            let changes = [&[(0, given, Empty, 0)], &after_loss[..]].concat();
+            assert_eq!(outcome_with(1, &changes), expected, "{given}");
         }
     }
 
