@@ -62,6 +62,9 @@ pub enum StreamEvent {
     Purging { partition: TopicPartition, before: Offset },
     /// The thread failed with an error other than a timeout, and a new one takes its place (KIP-671).
     ThreadReplaced(ExitReason),
+    /// The task restores its stores from the beginning, because its position in a changelog is invalid
+    /// (`TaskCorruptedException`). It keeps their contents unless it has exactly-once.
+    Corrupted { task: TaskId },
 }
 
 /// A record that a task emits.
@@ -205,6 +208,13 @@ impl fmt::Display for StreamEvent {
             }
             Self::Purging { partition, before } => write!(f, "purges {partition} below offset {before}"),
             Self::ThreadReplaced(reason) => write!(f, "replaces its thread after {reason}"),
+            Self::Corrupted { task } => {
+                write!(
+                    f,
+                    "restores task {} from the beginning: its changelog offset is invalid",
+                    task_name(*task)
+                )
+            }
             Self::Locked { task } => {
                 write!(
                     f,

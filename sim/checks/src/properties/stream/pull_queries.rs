@@ -76,7 +76,7 @@ const TRACKED_EVENTS: Interest = Interest::STREAM
 /// at least what was committed before the task was assigned. Source: KIP-67, KIP-535.
 ///
 /// Rows that the task has changed since its last commit are not compared. With `at_least_once`, neither are those of a
-/// task that has failed or has had two owners, after which its stores can differ from their changelogs.
+/// task that has failed, was corrupted or has had two owners, after which its stores can differ from their changelogs.
 #[derive(Debug, Default)]
 pub struct PullQueryResults {
     tracker: PullTracker,
@@ -145,7 +145,7 @@ impl PullQueryResults {
         } else if !model.config().streams[name].is_exactly_once
             && self.diverged.contains(&(name.to_owned(), *task))
         {
-            findings.skip(1, "with at_least_once, the task had failed or had two owners");
+            findings.skip(1, "with at_least_once, the task had failed, been corrupted or had two owners");
         } else {
             self.responses.entry(changelog.clone()).or_default().push(event.clone());
         }
@@ -222,6 +222,7 @@ impl Check for PullQueryResults {
                 StreamEvent::Closed { task, is_clean } => {
                     self.on_closed(name, thread, is_clean, |closed| closed == task)
                 }
+                StreamEvent::Corrupted { task } => _ = self.diverged.insert((name.to_owned(), task)),
                 _ => self.on_served(name, thread, event, model, findings),
             },
             _ => {}

@@ -354,6 +354,7 @@ impl TaskManager {
         for (task, store) in moved.iter().filter_map(|changelog| application.task_of(changelog)) {
             if let Some(local) = self.all.get_mut(&task).filter(|local| local.state.offset(store) > 0) {
                 local.revive(application, &mut self.changelogs, disk);
+                record_event(StreamEvent::Corrupted { task }, out);
                 read.retain(|(changelog, _)| application.task_of(changelog).is_none_or(|(id, _)| id != task));
             }
         }
