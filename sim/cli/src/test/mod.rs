@@ -244,8 +244,8 @@ impl Processes for Instances<'_> {
         self.exited.iter().map(|(host, error)| (*host, error.clone())).collect()
     }
 
-    fn owner_of(&mut self, port: u16) -> Option<HostId> {
-        if self.running.len() + self.exited.len() > 1 { self.threads.owner_of(port) } else { None }
+    fn owner_of(&mut self, from: u16, to: u16) -> Option<HostId> {
+        if self.running.len() + self.exited.len() > 1 { self.threads.owner_of(from, to) } else { None }
     }
 
     fn now(&self) -> Instant {

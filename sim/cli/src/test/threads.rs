@@ -252,38 +252,52 @@ impl Threads {
         }
     }
 
-    /// Returns the instance that has a TCP connection from this port.
-    pub fn owner_of(&mut self, port: u16) -> Option<HostId> {
+    /// Returns the instance that has the TCP connection between two ports. Connections to different ports can come from
+    /// the same one.
+    pub fn owner_of(&mut self, from: u16, to: u16) -> Option<HostId> {
         self.refresh();
-        for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
-            let sockets = sockets_at(&fs::read_to_string(table).unwrap_or_default(), port);
-            if !sockets.is_empty() {
-                for (id, member) in &self.members {
-                    let files = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
-                    let mut links = files.filter_map(|file| fs::read_link(file.path()).ok());
-                    if links.any(|link| sockets.iter().any(|socket| link.as_os_str() == socket.as_str())) {
-                        return Some(member.host);
-                    }
-                }
+        let socket = find_socket(from, to)?;
+        for (id, member) in &self.members {
+            let files = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
+            let mut links = files.filter_map(|file| fs::read_link(file.path()).ok());
+            if links.any(|link| link.as_os_str() == socket.as_str()) {
+                return Some(member.host);
             }
         }
         None
     }
 }
 
-/// Returns the sockets with this local port in a table of `/proc/net`, as a file descriptor links to them.
-fn sockets_at(table: &str, port: u16) -> Vec<String> {
-    let suffix = format!(":{port:04X}");
-    let mut sockets = Vec::new();
-    for line in table.lines().filter(|line| line.contains(&suffix)) {
-        let fields: Vec<_> = line.split_whitespace().collect();
-        if let [_, local, _, _, _, _, _, _, _, inode, ..] = fields[..]
-            && local.ends_with(&suffix)
-        {
-            sockets.push(format!("socket:[{inode}]"));
+/// Returns the open socket that is connected from one port to another, as a file descriptor links to it.
+fn find_socket(from: u16, to: u16) -> Option<String> {
+    // A table is read in parts, and can lack a socket if others are closed meanwhile.
+    const ATTEMPTS: usize = 3;
+    for _ in 0..ATTEMPTS {
+        for path in ["/proc/net/tcp", "/proc/net/tcp6"] {
+            let table = fs::read_to_string(path).unwrap_or_default();
+            if let Some(socket) = socket_in(&table, from, to) {
+                return Some(socket);
+            }
         }
     }
-    sockets
+    None
+}
+
+/// Like [`find_socket`], in one table of `/proc/net`. A closed socket stays there for a while, with the inode 0.
+fn socket_in(table: &str, from: u16, to: u16) -> Option<String> {
+    let from = format!(":{from:04X}");
+    let to = format!(":{to:04X}");
+    for line in table.lines().filter(|line| line.contains(&from)) {
+        let fields: Vec<_> = line.split_whitespace().collect();
+        if let [_, local, remote, _, _, _, _, _, _, inode, ..] = fields[..]
+            && local.ends_with(&from)
+            && remote.ends_with(&to)
+            && inode != "0"
+        {
+            return Some(format!("socket:[{inode}]"));
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -301,8 +315,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_local_port_selects_a_socket() {
-        let table = "0: 0100007F:9C40 0100007F:2384 01 0:0 0:0 0 1000 0 777 1\n1: 0100007F:2384 0100007F:9C40 01 0:0 0:0 0 1000 0 778 1";
-        assert_eq!(sockets_at(table, 40_000), ["socket:[777]"]);
+    fn both_ports_select_an_open_socket() {
+        let table = "0: 0100007F:9C40 0100007F:2385 01 0:0 0:0 0 1000 0 776 1
+                     1: 0100007F:2384 0100007F:9C40 01 0:0 0:0 0 1000 0 778 1
+                     2: 0100007F:9C40 0100007F:2384 01 0:0 0:0 0 1000 0 777 1
+                     3: 0100007F:9C40 0100007F:2386 06 0:0 0:0 0 0 0 0 3";
+        assert_eq!(socket_in(table, 40_000, 9092).as_deref(), Some("socket:[777]"));
+        assert_eq!(socket_in(table, 40_000, 9093).as_deref(), Some("socket:[776]"));
+        assert_eq!(socket_in(table, 40_000, 9094), None);
     }
 }

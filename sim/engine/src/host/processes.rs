@@ -52,8 +52,8 @@ pub trait Processes {
     /// Returns the hosts whose process has exited, each with its error, until they are changed by `Kill`.
     fn exits(&mut self) -> Vec<(HostId, Option<String>)>;
 
-    /// Returns the host whose process has a connection from this TCP port, if it is found.
-    fn owner_of(&mut self, port: u16) -> Option<HostId>;
+    /// Returns the host whose process has the connection between these TCP ports, if it is found.
+    fn owner_of(&mut self, from: u16, to: u16) -> Option<HostId>;
 
     /// Returns the time of the shared clock.
     fn now(&self) -> Instant;
@@ -246,7 +246,7 @@ impl ProcessRun<'_, '_> {
                     .iter()
                     .copied()
                     .filter(|host| self.live.sim.core.state(*host) != HostState::Down);
-                match self.processes.owner_of(port).or(running.next()) {
+                match self.processes.owner_of(port, to.port).or(running.next()) {
                     Some(host) => self.live.connect(host, client, &to, peer, respond),
                     None => respond(None),
                 }
