@@ -181,7 +181,7 @@ proptest! {
             disk.read_file(&path).expect("a disk that works").as_ref() == content
         };
         let has_identity = is_intact("partition.metadata");
-let has_start = is_intact("log-start-offset");
+        let has_start = is_intact("log-start-offset");
         let damage = first_damage(&before, &disk);
 
         let hints = RecoveryHints { clean_shutdown: false, recovery_point, high_watermark };
@@ -192,13 +192,15 @@ let has_start = is_intact("log-start-offset");
         };
         let written: Vec<Batch> = before.iter().flat_map(|(_, bytes)| batches(bytes.clone()).flatten()).collect();
         for batch in read(&log, &disk) {
+            // The checksum does not cover the offset, so damage can move an intact batch to the next offset.
+            let offset = batch.header.base_offset;
             let is_same = |other: &Batch| {
-                other.header.base_offset == batch.header.base_offset && other.bytes[AT_MAGIC..] == batch.bytes[AT_MAGIC..]
+                other.bytes[AT_MAGIC..] == batch.bytes[AT_MAGIC..] && (other.header.base_offset == offset || offset >= damage)
             };
             prop_assert!(written.iter().any(is_same), "{batch:?} was never written");
         }
         let start = log.log_start_offset();
-let end = log.log_end_offset();
+        let end = log.log_end_offset();
         prop_assert!((start..=end).contains(&log.high_watermark()));
         prop_assert!(end >= damage || !has_identity || !has_start, "{end}, but the first damage is at {damage}");
 
