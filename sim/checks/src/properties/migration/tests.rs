@@ -338,7 +338,7 @@ fn after_a_rollback_only_a_state_with_a_higher_controller_epoch_blocks_elections
         let mut run = Run::hybrid();
         run.store(quorum_epoch, 0, &[0, 1, 2]).roll_back().write(ZnodeWrite::ControllerEpoch(3));
         for broker in 0..3 {
-            run.trace.control_request(broker, 3, 0);
+            run.trace.control_request(broker, 3);
         }
         run.trace.active(1, 3, true).crash(0, CrashMode::Process);
         run.trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });

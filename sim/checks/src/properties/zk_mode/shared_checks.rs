@@ -75,13 +75,13 @@ fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_th
             let mut trace = committed();
             trace.crash(2, CrashMode::Power).expire_session(2);
             if takeover == "before" {
-                trace.active(0, 1, false).active(1, 2, true).control_request(1, 2, 0);
+                trace.active(0, 1, false).active(1, 2, true).control_request(1, 2);
             }
             trace.open(2, 1, &[]).register(2);
             if takeover == "after" {
                 trace.active(0, 1, false).active(1, 2, true);
             }
-            trace.control_request(2, if takeover == "never" { 1 } else { 2 }, 0);
+            trace.control_request(2, if takeover == "never" { 1 } else { 2 });
             trace
         };
         for check in ["unclean-exclusion", "candidates-complete"] {
@@ -106,7 +106,7 @@ fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_ne
             .expire_session(0)
             .open(0, 1, &[])
             .register(0);
-        trace.active(1, 2, true).control_request(0, 2, 0).lead(0, 0, 0).truncate(2, 2, 0);
+        trace.active(1, 2, true).control_request(0, 2).lead(0, 0, 0).truncate(2, 2, 0);
         let isr = if next_step == "joins the ISR" { &[0, 1][..] } else { &[0, 1, 2] };
         trace.elect(Some(1), 1, isr).lead(1, 1, 2).isr_committed(1, 1, isr);
         match next_step {
@@ -128,7 +128,7 @@ fn a_lossy_replica_may_join_the_isr_only_by_a_proposal_from_before_its_restart()
         let trace = || {
             let mut trace = committed();
             trace.elect(Some(0), 0, &[0, 1]).propose_isr(&[0, 1], &[0, 1, 2]);
-            trace.crash(2, CrashMode::Power).open(2, 1, &[]).register(2).control_request(2, 1, 0);
+            trace.crash(2, CrashMode::Power).open(2, 1, &[]).register(2).control_request(2, 1);
             if !is_stale {
                 trace.propose_isr(&[0, 1], &[0, 1, 2]);
             }
@@ -196,7 +196,7 @@ fn a_follower_may_differ_from_its_epoch_only_where_a_restarted_leader_has_rewrit
         let mut trace = started();
         trace.write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 0).elect(Some(0), 0, &[0]).commit(0, 0, 0, 2);
         if has_restarted {
-            trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1, 0);
+            trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1);
             trace.lead(0, 0, 0).write(0, &[], batch(0, 2, 0, 7));
         }
         trace.write(0, &[], batch(2, 2, 0, 2));
@@ -218,7 +218,7 @@ fn the_checks_stop_only_where_a_follower_differs_in_rewritten_offsets() {
             .write(0, if is_rewritten { &[1] } else { &[] }, batch(0, 2, 0, 1))
             .elect(Some(0), 0, &[0])
             .commit(0, 0, 0, 2);
-        trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1, 0).lead(0, 0, 0);
+        trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1).lead(0, 0, 0);
         trace.write(0, &[2], batch(0, 2, 0, 7)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
         trace.write(0, &[], batch(2, 2, 1, 2));
         if is_rewritten {
@@ -242,7 +242,7 @@ fn the_checks_stop_if_a_new_leader_has_a_rewritten_epoch_at_other_offsets() {
         let mut trace = committed();
         trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 2);
         trace.write(0, if leader_has_epoch { &[1] } else { &[] }, batch(2, 2, 1, 2));
-        trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1, 0).lead(0, 1, 0);
+        trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1).lead(0, 1, 0);
         trace.write(0, &[], batch(0, 2, 1, 7)).elect(Some(1), 2, &[1, 2]).lead(1, 2, 4);
         assert_eq!(trace.finish().stopped_at.is_some(), leader_has_epoch);
     }
@@ -303,7 +303,7 @@ fn a_replica_is_offline_if_a_failed_directory_kept_the_broker_from_opening_it() 
         let path = "/b".to_owned();
         let reason = "failed to open its logs".to_owned();
         trace.node(2, Observation::LogDirFailed { path, reason, logs: Vec::new() });
-        trace.register(2).control_request(2, 2, 0);
+        trace.register(2).control_request(2, 2);
         assert_eq!(trace.outcome_after_idling(40, "leader-elected") == Violated, is_opened);
     }
 }

@@ -1,12 +1,12 @@
 //! Traces in which each check holds, and traces that violate it.
 
 use broker::ids::{NodeId, TopicPartition};
-use broker::trace::{AppendRole, Observation};
+use broker::trace::{AppendRole, MetadataEvent, Observation};
 use broker::zookeeper_client::{ServerRole, ZooKeeperEvent};
 use broker::zookeeper_controller::znodes::PartitionState;
 use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
-use plan::HostKind;
-use plan::trace::WorldEvent;
+use plan::trace::{EventData, WorldEvent};
+use plan::{HostId, HostKind};
 use scenarios::model::CrashMode;
 use state::CheckerConfig;
 
@@ -31,7 +31,7 @@ pub(crate) fn started_with(mut config: CheckerConfig) -> TraceBuilder {
     for broker in 0..3 {
         trace
             .register(broker)
-            .control_request(broker, 1, 0)
+            .control_request(broker, 1)
             .node(broker, Observation::LogCreated { log: log() });
     }
     trace.elect(Some(0), 0, &[0, 1, 2]).state(0, 0, 0, &[0, 1, 2], 1).lead(0, 0, 0);
@@ -72,7 +72,20 @@ impl TraceBuilder {
         self.node(host, Observation::ControllerActive { epoch, active })
     }
 
-    pub(crate) fn control_request(
+    /// Delivers a request for the last registration of a broker in ZooKeeper.
+    pub(crate) fn control_request(&mut self, host: u32, controller_epoch: i32) -> &mut TraceBuilder {
+        let of_server = self.events.iter().filter(|event| event.host == Some(HostId(SERVER)));
+        let broker_epoch = of_server.rev().find_map(|event| match &event.data {
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::BrokerRegistered { broker, broker_epoch },
+                ..
+            }) if broker.0 == host as i32 => Some(*broker_epoch),
+            _ => None,
+        });
+        self.control_request_for(host, controller_epoch, broker_epoch.expect("the broker has registered"))
+    }
+
+    fn control_request_for(
         &mut self,
         host: u32,
         controller_epoch: i32,
@@ -102,8 +115,7 @@ impl TraceBuilder {
     ) -> &mut TraceBuilder {
         let partitions: Vec<_> =
             has_partition.then(|| (log(), self.registration().partition_epoch)).into_iter().collect();
-        self.control_request(host, controller_epoch, 0)
-            .zk_mode(host, ZkModeEvent::MetadataCached { partitions })
+        self.control_request(host, controller_epoch).zk_mode(host, ZkModeEvent::MetadataCached { partitions })
     }
 
     /// Makes the controller, broker 0, give up the last write of `orders/0`, with or without a lost
@@ -144,11 +156,11 @@ fn a_process_applies_no_request_with_an_older_epoch() {
         [(false, 2, 7, Held), (false, 1, 7, Violated), (false, 2, 6, Violated), (true, 1, 7, Held)]
     {
         let mut trace = started();
-        trace.control_request(1, 2, 0);
+        trace.control_request(1, 2);
         if restarts {
             trace.crash(1, CrashMode::Process);
         }
-        trace.zk_mode(1, ZkModeEvent::Registered { broker_epoch: 7 }).control_request(
+        trace.zk_mode(1, ZkModeEvent::Registered { broker_epoch: 7 }).control_request_for(
             1,
             controller_epoch,
             broker_epoch,
