@@ -80,7 +80,7 @@ proptest! {
     #[test]
     fn maps_behave_like_btree_maps(steps in vec(step(), 0..30), from in 0..12_u8, count in 0..6_u8) {
         let mut map = VecMap::<u8, u8>::new();
-let mut tree = BTreeMap::<u8, u8>::new();
+        let mut tree = BTreeMap::<u8, u8>::new();
         for step in &steps {
             prop_assert_eq!(take!(map, step), take!(tree, step), "{:?}", step);
             prop_assert!(map.iter().eq(tree.iter()), "{:?}: {:?} {:?}", step, &map, &tree);
@@ -104,7 +104,7 @@ let mut tree = BTreeMap::<u8, u8>::new();
         let sets = [&left, &right].map(|all| all.iter().copied().collect::<VecSet<u8>>());
         let trees = [&left, &right].map(|all| all.iter().copied().collect::<BTreeSet<u8>>());
         let [a, b] = &sets;
-let [x, y] = &trees;
+        let [x, y] = &trees;
         prop_assert!(a.iter().eq(x.iter()));
         prop_assert!(a.union(b).eq(x.union(y)));
         prop_assert!(a.difference(b).eq(x.difference(y)));

@@ -44,7 +44,7 @@ async fn run(servers: &str, version: Version) -> Result {
     tokio::spawn(outbox::fill(Memory, COUNT));
     let audits = async {
         let events = audit::events(config("audit"), COUNT);
-let invoices = audit::invoices(config("audit"), COUNT);
+        let invoices = audit::invoices(config("audit"), COUNT);
         tokio::try_join!(all_orders_charged(), events, invoices).map(drop)
     };
     tokio::select! {

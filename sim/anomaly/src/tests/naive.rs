@@ -236,7 +236,7 @@ proptest! {
     fn the_checker_counts_what_the_definitions_count(ops in ops(), ww in any::<bool>()) {
         let mut history = history(&short(&ops));
         let naive = Naive(ops);
-let mut counts = Counts::new();
+        let mut counts = Counts::new();
         for key in ['x', 'y'] {
             naive.records(key, &mut counts);
             naive.sequences(key, &mut counts);
