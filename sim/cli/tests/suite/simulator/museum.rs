@@ -297,6 +297,7 @@ const NEED_NO_FAULT: &[&str] = &[
     "museum/K01-vote-not-durable",
     "museum/K06-no-pre-vote",
     "museum/K07-fixed-election-timeout",
+    "museum/K08-metadata-deleted-without-snapshot",
     "museum/M03-zero-offset-not-checkpointed",
     "museum/M03-zero-offset-not-checkpointed@control",
     "museum/M06-position-before-acknowledgement",
