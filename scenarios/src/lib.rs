@@ -60,4 +60,4 @@ pub use language::{
     CheckName, ConfigRule, DefectName, KafkaRelease, Language, Partitions, ReleaseRules, RuleError, SqlReader,
 };
 pub use load::{LoadError, Overrides, Parsed};
-pub use walk::librdkafka_refusal;
+pub use walk::{LINTS, librdkafka_refusal};

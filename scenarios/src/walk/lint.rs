@@ -39,7 +39,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
 }
 
 /// The lints that a file may suppress with `allow`, by code without the `scn::` prefix.
-const LINTS: &[&str] = &[
+pub const LINTS: &[&str] = &[
     "acks_all_min_isr_1",
     "config_without_reader",
     "control_differs_by_more_than_fix",

@@ -70,6 +70,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 pub use librdkafka::librdkafka_refusal;
+pub use lint::LINTS;
 pub(crate) use root::walk;
 
 use crate::Language;

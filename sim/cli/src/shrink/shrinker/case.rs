@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use broker::collections::VecSet;
 use reports::model::Fault;
-use scenarios::Parsed;
 use scenarios::draft::Draft;
 use scenarios::model::Micros;
+use scenarios::{LINTS, Parsed};
 
 use crate::plan::{Durability, Plan, PlannedFault};
 use crate::remedies::cluster::{ClusterTables, quoted};
@@ -93,12 +93,9 @@ impl Case {
         let about = quoted(about);
         let seed = quoted(self.plan().seed);
         // What the lint warns about is needed to reproduce the symptom.
-        let allowed = warnings(&self.parsed);
-        let allow = if allowed.is_empty() {
-            String::new()
-        } else {
-            format!("allow = {:?}\n", allowed.into_iter().collect::<Vec<_>>())
-        };
+        let allowed: Vec<_> =
+            warnings(&self.parsed).into_iter().filter(|name| LINTS.contains(name)).collect();
+        let allow = if allowed.is_empty() { String::new() } else { format!("allow = {allowed:?}\n") };
         format!(
             "format = 1\nname = {name}\nabout = {about}\ntags = {tags:?}\nseed = {seed}\n{allow}{}",
             self.draft

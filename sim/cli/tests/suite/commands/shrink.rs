@@ -33,6 +33,17 @@ fn shrink_writes_a_reproducing_file_even_if_it_stops_early() {
 }
 
 #[test]
+fn a_warning_that_cannot_be_allowed_leaves_the_file_valid() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let set = ["--set", "defects=[\"K01\"]", "--set", "broker.config.background.threads=3"];
+    let shrink = [&["shrink", "tiny.toml:5", "--runs", "1"][..], &set].concat();
+    let shrunk = kafkasim(dir.path(), &shrink);
+    assert_eq!(shrunk.code, Some(0), "{shrunk:?}");
+    let again = kafkasim(dir.path(), &["run", "kafkasim-out/shrunk/tiny.toml"]);
+    assert!(again.code == Some(1) && again.out.contains("NOT SIMULATED: background.threads"), "{again:?}");
+}
+
+#[test]
 fn scenarios_and_reports_are_never_overwritten() {
     let dir = failed_run();
     assert_eq!(kafkasim(dir.path(), &["shrink", REPORT, "--out", "."]).code, Some(0));
