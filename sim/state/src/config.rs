@@ -67,15 +67,6 @@ impl SendLimits {
     pub fn may_have_appended(&self, error: ClientError) -> bool {
         !self.is_failed_connection(error) && error != ErrorCode::NotEnoughReplicas
     }
-
-    /// Returns how far apart the timestamps in one batch can be, in milliseconds.
-    pub fn timestamp_spread_ms(&self) -> i64 {
-        let spread = self
-            .delivery_timeout
-            .saturating_add(self.timestamps_behind)
-            .saturating_add(self.timestamps_ahead);
-        i64::try_from(spread.as_millis()).unwrap_or(i64::MAX)
-    }
 }
 
 /// The setting that turns idempotence off (KAFKA-13598).

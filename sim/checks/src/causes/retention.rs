@@ -120,17 +120,9 @@ fn time_retention_limit(
 ) -> Option<(RetentionRule, Offset)> {
     let chain = &log.replica(host)?.chain;
     let ms = retention(log, host, model, |config| config.retention_ms)?;
-    let writers =
-        model.config().producers.iter().filter(|producer| producer.topic == *log.id.partition.topic);
-    // Other writers, such as MirrorMaker, keep the timestamps of their input, which can be any time apart.
-    let spread = writers.map(|producer| producer.limits.timestamp_spread_ms()).max().unwrap_or(i64::MAX);
+    let now_ms = model.max_wall_clock_ms(host);
     let old = log.batches(chain, from..chain.end()).take_while(|batch| {
-        let kept: i64 =
-            log.compacted.retained_ranges(batch.base, batch.end()).map(|(from, to)| to - from).sum();
-        // The cleaner may have removed the newest records of the batch.
-        let slack = if kept < i64::from(batch.records) { spread } else { 0 };
-        kept == 0
-            || model.max_wall_clock_ms(host).saturating_sub(batch.max_timestamp).saturating_add(slack) > ms
+        log.max_retained_timestamp(chain, batch).is_none_or(|timestamp| now_ms.saturating_sub(timestamp) > ms)
     });
     let is_backdated = ms as u64 > model.now().as_micros() / 1_000;
     Some((RetentionRule::Age { ms, is_backdated }, old.last()?.end()))

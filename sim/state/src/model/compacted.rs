@@ -12,7 +12,7 @@ use broker::trace::{BatchSummary, CleaningStep, Observation, RecordKind, RecordS
 use plan::HostId;
 use plan::trace::TraceEvent;
 
-use super::{HashChain, LogModel};
+use super::{AppendedBatch, HashChain, LogModel};
 use crate::ranges::RangeSet;
 use crate::{Model, ModelStep};
 
@@ -30,6 +30,8 @@ pub struct Compacted {
     removed: RangeSet,
     /// Base offset, leader epoch and checksum of batches as cleaners wrote them.
     rewritten_batches: BTreeSet<(Offset, LeaderEpoch, u32)>,
+    /// The largest timestamp that is left in each batch that a cleaner wrote, by base offset and leader epoch.
+    max_timestamps: BTreeMap<(Offset, LeaderEpoch), i64>,
     /// The removed transaction markers: the producer id, by offset.
     markers: BTreeMap<Offset, ProducerId>,
     /// The offset and checksum of the empty batches that remain of some removed markers.
@@ -104,6 +106,14 @@ impl Compacted {
         self.removed.range_of(offset).map_or(offset, |removed| removed.end)
     }
 
+    /// Records a batch as a cleaner has written it. Another replica's cleaner may have removed more of it.
+    fn record_rewritten(&mut self, batch: &BatchSummary) {
+        let BatchSummary { base_offset, leader_epoch, crc, max_timestamp, .. } = *batch;
+        self.rewritten_batches.insert((base_offset, leader_epoch, crc));
+        let left = self.max_timestamps.entry((base_offset, leader_epoch)).or_insert(max_timestamp);
+        *left = max_timestamp.min(*left);
+    }
+
     /// Returns the start of the removed range just below `offset`, or `offset` if there is none.
     pub(super) fn gap_before(&self, offset: Offset) -> Offset {
         self.removed.range_of(offset - 1).map_or(offset, |removed| removed.start)
@@ -116,6 +126,15 @@ impl Compacted {
 }
 
 impl LogModel {
+    /// Returns the largest timestamp among the records of a batch of `chain` that no cleaner has removed, in
+    /// milliseconds since 1970, or `None` if no record is left.
+    pub fn max_retained_timestamp(&self, chain: &HashChain, batch: &AppendedBatch) -> Option<i64> {
+        self.compacted.retained_ranges(batch.base, batch.end()).next()?;
+        let epoch = chain.epoch_at(batch.base);
+        let rewritten = epoch.and_then(|epoch| self.compacted.max_timestamps.get(&(batch.base, epoch)));
+        Some(rewritten.copied().unwrap_or(batch.max_timestamp))
+    }
+
     /// Appends a batch to `chain` in its original form. The batch may be a cleaner's rewritten copy and may
     /// follow a gap. Returns the log end offset before the batch, including any gap that compaction accounts
     /// for.
@@ -248,9 +267,9 @@ impl Model {
                 for (record, _) in &step.removed {
                     log.compacted.removed.insert(record.offset);
                 }
-                log.compacted
-                    .rewritten_batches
-                    .extend(batches.iter().map(|batch| (batch.base_offset, batch.leader_epoch, batch.crc)));
+                for batch in batches {
+                    log.compacted.record_rewritten(batch);
+                }
                 log.compacted.end = log.compacted.end.max(to);
                 let markers = step.removed.iter().filter(|(_, status)| *status == RecordStatus::Marker);
                 log.compacted

@@ -280,6 +280,8 @@ mod tests {
     }
 
     mod retention {
+        use broker::trace::{BatchSummary, Observation, RecordKind, RecordSummary};
+
         use crate::fixture::Outcome::{Held, Violated};
         use crate::fixture::*;
 
@@ -297,14 +299,36 @@ mod tests {
                 let mut trace = TraceBuilder::started(config().with_setting(name, value));
                 let max_timestamp = trace.write(0, &[1, 2], batch(0, 2, 0, 1)).wait(2_000).at().as_unix_ms();
                 for base in [2, 4] {
-                    trace.write(
-                        0,
-                        &[1, 2],
-                        broker::trace::BatchSummary { max_timestamp, ..batch(base, 2, 0, 2) },
-                    );
+                    trace.write(0, &[1, 2], BatchSummary { max_timestamp, ..batch(base, 2, 0, 2) });
                 }
                 trace.commit(0, 0, 0, 6).expire(0, to);
                 assert_eq!(trace.outcome("retention-legal"), expected, "{name}={value}, to {to}");
+            }
+        }
+
+        #[test]
+        fn a_partly_compacted_batch_is_as_old_as_its_newest_retained_record() {
+            for (retained_age_ms, expected) in [(2_000, Held), (500, Violated)] {
+                let config = config().with_setting("retention.ms", "1000");
+                let mut trace =
+                    TraceBuilder::started(config.with_setting("cleanup.policy", "compact,delete"));
+                let now_ms = trace.wait(2_000).at().as_unix_ms();
+                let written = BatchSummary { max_timestamp: now_ms, ..batch(0, 2, 0, 1) };
+                trace.write(0, &[1, 2], written).commit(0, 0, 0, 2);
+
+                let kind = RecordKind::Value { key: 1 };
+                let record = |offset| RecordSummary { offset, kind, transaction: None, content: 0 };
+                let records = vec![record(0), record(1)];
+                trace.node(
+                    0,
+                    Observation::CleaningBegan { log: log(), to: 2, now_ms, delete_retention_ms: 0, records },
+                );
+                let batches = vec![BatchSummary { max_timestamp: now_ms - retained_age_ms, ..written }];
+                let records = vec![record(1)];
+                trace.node(0, Observation::SegmentCleaned { log: log(), from: 0, to: 2, batches, records });
+
+                trace.expire(0, 2);
+                assert_eq!(trace.outcome("retention-legal"), expected, "{retained_age_ms} ms");
             }
         }
 
