@@ -146,7 +146,8 @@ impl Label {
                 && self.consequence == next.consequence
                 && self.cause == next.cause
         };
-        (overlaps || (adjoins && !self.is_per_producer())) && self.closed.is_none() && has_same_cause()
+        let is_open_for_all = self.closed.is_none() && self.closed_for.is_empty();
+        (overlaps || (adjoins && !self.is_per_producer())) && is_open_for_all && has_same_cause()
     }
 
     /// Creates a label that opens at this event, which is responsible for it and is described by `what`.
