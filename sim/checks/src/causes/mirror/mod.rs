@@ -115,7 +115,7 @@ impl FlowCauses<'_> {
     }
 
     /// Records what the source has deleted before the task that went past it could read it. A replaced task may still
-    /// copy it late.
+    /// copy it late, and also what compaction has removed.
     fn of_deletions(&mut self, flow: &Flow, history: &FlowPartition) {
         let sites = self.sites;
         let position = self.copied.position();
@@ -138,11 +138,12 @@ impl FlowCauses<'_> {
             let is_replaced = later
                 .iter()
                 .any(|pass| pass.host != first_pass.host && Some(pass.began.at) < record.copied_at);
-            if is_replaced && record.read_again_by.is_none() {
-                sites.log(record.log).removed_at(record.offset)
-            } else {
-                None
+            if !is_replaced || record.read_again_by.is_some() {
+                return None;
             }
+            let source = sites.log(record.log);
+            let compacted = record.copied_at.filter(|_| source.is_compacted_at(record.offset));
+            source.removed_at(record.offset).or(compacted)
         });
     }
 

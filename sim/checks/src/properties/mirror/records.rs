@@ -164,7 +164,8 @@ impl SiteCheck for CopiesOnce {
     }
 }
 
-/// Returns for each record whether its first copy comes after that of a record that was read later.
+/// Returns for each record whether its first copy comes after that of a record that was read later, and that
+/// follows it in the source. Neither order is enough: two tasks can read at once, and a truncation reuses offsets.
 fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
     let firsts = copied
         .records
@@ -174,10 +175,12 @@ fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
     let mut firsts: Vec<_> = firsts.into_iter().collect();
     firsts.sort_unstable();
     let mut late = vec![false; copied.records.len()];
-    let mut newest = None;
+    let mut last_read = None;
+    let mut last_in_source = 0;
     for (_, read, n) in firsts {
-        late[n] = read < newest;
-        newest = newest.max(read);
+        late[n] = read < last_read && n < last_in_source;
+        last_read = last_read.max(read);
+        last_in_source = last_in_source.max(n);
     }
     late
 }
