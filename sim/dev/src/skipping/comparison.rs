@@ -17,7 +17,7 @@ use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::trace::{EventData, TraceEvent};
 
-/// The number of reruns without skipping that keep the heartbeat intervals.
+/// The number of reruns without skipping that keep the intervals of heartbeats and fetches.
 const UNCHANGED_RERUNS: usize = 30;
 
 /// The milliseconds by which the other reruns shorten them. Each moves the phase at a late fault by about 200 ms, so
@@ -66,15 +66,15 @@ pub fn compare(plan: &Plan) -> Comparison {
 /// Describes where the results with skipping differ from the run `without` it and from all its reruns.
 ///
 /// Most reruns have the same seed until the clients start, so that the same brokers are leaders and coordinators. They
-/// draw other latencies, and most give the heartbeats another phase, as skipping does. The last ones have other seeds,
-/// because batching also changes the clients' own choices, such as the sticky partition.
+/// draw other latencies, and most give the heartbeats and empty fetches another phase, as skipping does. The last ones have
+/// other seeds, because batching also changes the clients' own choices, such as the sticky partition.
 fn differences(with: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
     let clients_start =
         without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
     let after = clients_start.map_or(0, |event| event.event);
     let seed = |n: usize| Seed(without.plan.seed.derive(&format!("skipping/{n}")));
     let branched = SHORTENINGS_MS.chain([0; UNCHANGED_RERUNS]).enumerate().map(|(n, ms)| {
-        run(&with_shorter_heartbeats(&without.plan, ms), Some(BranchPoint { after, seed: seed(n) }))
+        run(&with_shorter_intervals(&without.plan, ms), Some(BranchPoint { after, seed: seed(n) }))
     });
     let reseeded = (0..OTHER_SEEDS).map(|n| run(&Plan { seed: seed(n), ..without.plan.clone() }, None));
     let mut reruns = branched.chain(reseeded);
@@ -89,14 +89,17 @@ fn differences(with: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
     open.iter().map(|result| format!("only {} skipping: {result}", side(result))).collect()
 }
 
-/// Shortens the heartbeat intervals of brokers and group members by `ms`. Over minutes, that adds up to another phase.
-fn with_shorter_heartbeats(plan: &Plan, ms: u64) -> Plan {
+/// Shortens the heartbeat intervals of brokers and group members, and the wait of a follower's fetch, by `ms`. Over
+/// time, that adds up to another phase.
+fn with_shorter_intervals(plan: &Plan, ms: u64) -> Plan {
     let shorter = |interval: Duration| (interval.as_millis() as u64).saturating_sub(ms).max(1).to_string();
     let mut plan = plan.clone();
-    let valid = "a shorter heartbeat interval is valid";
+    let valid = "a shorter interval is valid";
     for host in plan.hosts.iter_mut().filter(|host| host.kind.node_id().is_some()) {
         let interval = shorter(host.config.typed().heartbeat_interval);
         host.config = host.config.with("broker.heartbeat.interval.ms", &interval).expect(valid);
+        let wait = shorter(host.config.typed().replica_fetch_wait_max);
+        host.config = host.config.with("replica.fetch.wait.max.ms", &wait).expect(valid);
     }
     for member in &mut plan.members {
         let interval = shorter(member.config.typed().consumer.heartbeat_interval);
