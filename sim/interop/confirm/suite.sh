@@ -15,8 +15,9 @@ if [ $# = 0 ]; then
   done
 fi
 
+# The real run is one sample. Ten simulations often miss the rarer outcome of a race, such as that of a client's metadata refresh.
 different=()
 for scenario; do
-  "$KAFKASIM" confirm "$scenario" --kafka "$jars" --out "$out" || different+=("$scenario")
+  "$KAFKASIM" confirm "$scenario" --kafka "$jars" --runs 50 --out "$out" || different+=("$scenario")
 done
 [ ${#different[@]} = 0 ] || { echo "not confirmed: ${different[*]}" >&2 && exit 1; }
