@@ -158,7 +158,7 @@ impl TransformMachine {
                 Some(TransactionStage::Open) => self.finish(now, out),
                 Some(TransactionStage::Failed) => {
                     self.discard_work();
-                    self.config_error = self.producer.config_error();
+                    self.config_error = self.config_error.or(self.producer.take_config_error());
                     self.is_stopping |= self.config_error.is_some();
                     self.producer.abort(now, out);
                     true

@@ -202,7 +202,7 @@ impl StreamThread {
         self.collector.clear();
         let producer = &mut self.collector.producer;
         self.shutdown_reason =
-            producer.config_error().map(ExitReason::client).or(self.shutdown_reason.take());
+            producer.take_config_error().map(ExitReason::client).or(self.shutdown_reason.take());
         match producer.transaction() {
             Some(TransactionStage::Fenced) => {
                 self.is_initialising = true;

@@ -37,9 +37,9 @@ impl Producer {
     }
 
     /// Returns the error, if records were rejected for a configuration problem that retries
-    /// cannot fix. The application should exit with it (KIP-1050).
-    pub fn config_error(&self) -> Option<ErrorCode> {
-        self.transactions.as_ref()?.config_error
+    /// cannot fix. The application should exit with it (KIP-1050). Each rejection is returned once.
+    pub fn take_config_error(&mut self) -> Option<ErrorCode> {
+        self.transactions.as_mut()?.config_error.take()
     }
 
     /// Returns the error that led to [`TransactionStage::Fenced`].
