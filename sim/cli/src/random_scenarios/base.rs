@@ -32,6 +32,8 @@ pub(super) struct BaseScenario {
     pub has_log_dirs: bool,
     /// Whether retention deletes records during the run.
     pub has_retention: bool,
+    /// Whether the stream application has a global table.
+    pub has_global_table: bool,
     pub topics: Vec<Topic>,
     /// The groups that commit offsets: those of consumers, of the transform and of the stream application.
     pub groups: Vec<&'static str>,

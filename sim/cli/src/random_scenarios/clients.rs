@@ -352,6 +352,7 @@ impl BaseScenario {
         if self.has_retention && self.has.safety {
             script.global_tables.clear();
         }
+        self.has_global_table = !script.global_tables.is_empty();
         let sql = self.stream_sources(&script.sources, rng) + &script.queries;
         let instances = rng.between(1, 3);
         let is_static = rng.one_in(4) && self.allows_exits();

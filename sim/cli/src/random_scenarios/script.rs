@@ -109,8 +109,7 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
         }
     }
     let mut limits = String::new();
-    // A fault can last for a whole migration, which exceeds the timeouts at which applications exit.
-    if has.safety && !has.migration {
+    if has.safety && !may_exit(base, &script.faults) {
         limits += "max_exits = 0\n";
     }
     // The defect `resent-write` can leave a partition without a leader for good.
@@ -127,6 +126,17 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
         script.faults.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n"),
         accepted(base, &script.faults),
     )
+}
+
+/// Returns whether Kafka lets an application exit in a safe plan with these faults.
+///
+/// A fault can last for a whole migration, which exceeds the timeouts at which applications exit. A stream application
+/// shuts down if DeleteRecords passes its position in a global table.
+fn may_exit(base: &BaseScenario, faults: &[Fault]) -> bool {
+    let deletes_records = |fault: &Fault| {
+        matches!(fault.action, FaultAction::Operate { operation: Operation::DeleteRecords { .. }, .. })
+    };
+    base.has.migration || (base.has_global_table && faults.iter().any(deletes_records))
 }
 
 /// Returns whether an action is a crash that loses unsynced data or the whole disk.
