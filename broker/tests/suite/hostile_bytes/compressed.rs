@@ -2,7 +2,7 @@
 //! whatever they contain. The lookup must return an offset, unless all records are readable and earlier than
 //! the timestamp.
 
-use std::io::{Read, Write};
+use std::io::Write;
 
 use bytes::Bytes;
 use flate2::Compression;
@@ -42,18 +42,11 @@ fn compressed(codec: u8, body: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Returns the largest timestamp in a compressed body, if all its records can be read.
+/// Returns the largest timestamp in a compressed body, if all its records can be read. Like the lookup, it does not
+/// read their headers.
 fn latest(codec: u8, body: &[u8]) -> Option<i64> {
-    let mut plain = Vec::new();
-    match codec {
-        GZIP => flate2::read::GzDecoder::new(body).read_to_end(&mut plain),
-        2 => snap::raw::Decoder::new().decompress_vec(body).ok()?.as_slice().read_to_end(&mut plain),
-        3 => lz4_flex::frame::FrameDecoder::new(body).read_to_end(&mut plain),
-        _ => ruzstd::decoding::StreamingDecoder::new(body).ok()?.read_to_end(&mut plain),
-    }
-    .ok()?;
-    let batch = batches(batch(0, &plain)).next()?.ok()?;
-    batch.records().try_fold(i64::MIN, |latest, record| Some(latest.max(record.ok()?.timestamp)))
+    let batch = batches(batch(codec, body)).next()?.ok()?;
+    batch.map_records(|record| record.timestamp)?.into_iter().max()
 }
 
 fn plain() -> Bytes {
