@@ -84,7 +84,7 @@ macro_rules! table {
             #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
             pub struct $($type)? {
                 $(
-                    #[doc = $doc] $(#[doc = concat!("\nDefault: `", $text, "`.\n")])? $(#[doc = $more])*
+                    #[doc = $doc] $(#[doc = concat!("\nDefault: `` ", $text, " ``.\n")])? $(#[doc = $more])*
                     pub $field: $($of)?,
                 )+
                 $(#[doc = "The span of the table in the file."] pub $span: crate::model::Span,)?

@@ -2,7 +2,7 @@
 //!
 //! A broker sums each client's bytes over a sliding window. A client that exceeds its quota gets a response
 //! with a throttle time, never an error, and its channel is muted for that time (KIP-219). Each quota type
-//! has its own manager. [`crate::node`] counts produced bytes when it responds. [`crate::replica`] counts
+//! has its own manager. `crate::node` counts produced bytes when it responds. `crate::replica` counts
 //! fetched bytes before it responds, because a throttled fetch returns no data.
 //!
 //! | file | responsibility |

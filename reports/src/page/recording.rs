@@ -17,7 +17,7 @@ pub struct Recording {
     pub controller: Track,
     /// Every partition that has a log, by name.
     pub partitions: Vec<Partition>,
-    /// The number of partitions that are [left out](Recording::with_first_topics).
+    /// The number of partitions that are left out.
     pub omitted_partitions: usize,
     /// The trace lines, in chronological order.
     pub lines: Vec<TraceLine>,
