@@ -10,7 +10,8 @@ use crate::model::{
 
 /// A document whose first field is a versioned schema name.
 ///
-/// The methods are not generic, so that serde's large code for a report is compiled once, in this crate.
+/// `to_json` is not generic, so that serde's large code for it is compiled once, in this crate. `from_json` is
+/// inline, so that its even larger code is compiled only where it is used: in the command line, without optimisation.
 pub trait Document: Serialize + DeserializeOwned {
     /// Name and major version, e.g. `kafkasim.report/3`.
     const SCHEMA: &'static str;
@@ -38,6 +39,7 @@ macro_rules! documents {
                 to_canonical_json(self)
             }
 
+            #[inline]
             fn from_json(text: &str) -> serde_json::Result<Self> {
                 serde_json::from_str(text)
             }

@@ -31,6 +31,7 @@ pub struct Histogram(BTreeMap<u64, u64>);
 
 impl Histogram {
     /// Counts `count` measurements of `value`.
+    #[inline] // A simulation calls it for each record, and this crate is not optimised for speed.
     pub fn add(&mut self, value: u64, count: u64) {
         *self.0.entry(value).or_default() += count;
     }

@@ -74,12 +74,14 @@ pub enum ClientLibrary {
     KafkaPython,
 }
 
+// Clients call the inline methods at each step, and this crate is not optimised for speed.
 impl ClientLibrary {
     /// The libraries that have a [`LibraryRow`].
     pub const WITH_ROW: [ClientLibrary; 5] =
         [Self::Sarama, Self::KafkaGo, Self::Kafkajs, Self::FranzGo, Self::KafkaPython];
 
     /// Returns the data that describes this library; `None` for Java and librdkafka, which have code of their own.
+    #[inline]
     pub fn row(self) -> Option<&'static LibraryRow> {
         match self {
             Self::Java | Self::Librdkafka => None,
@@ -101,6 +103,7 @@ impl ClientLibrary {
     }
 
     /// Returns the behaviour that no config describes.
+    #[inline]
     pub fn behaviour(self) -> ClientBehaviour {
         match self.row() {
             Some(row) => row.behaviour,
@@ -110,11 +113,13 @@ impl ClientLibrary {
     }
 
     /// Returns whether this is librdkafka.
+    #[inline]
     pub fn is_librdkafka(self) -> bool {
         self == ClientLibrary::Librdkafka
     }
 
     /// Returns whether this is the Java client, the default.
+    #[inline]
     pub fn is_java(&self) -> bool {
         *self == ClientLibrary::Java
     }

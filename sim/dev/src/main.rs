@@ -9,13 +9,10 @@ mod skipping;
 
 use std::process::ExitCode;
 
+use allocator as _;
 use clap::Parser;
 use kafkasim::commands::Exit;
 use kafkasim::commands::screen::{Colour, Screen};
-
-/// The allocator of the installed binary, so that campaigns run at its speed.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Test and measure kafkasim itself.
 #[derive(Debug, Parser)]

@@ -8,6 +8,7 @@ mod screen;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use allocator as _;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::{Reruns, ScenarioSource, report_with_suggestions};
@@ -21,9 +22,6 @@ use scenarios::model::ExpectedVerdict;
 use scenarios::shipped::{self, ScenarioFile};
 
 use budget::Budget;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The fields that only reruns fill in. A case that expects one gets up to [`RERUNS`] of them.
 const RERUN_FIELDS: [&str; 2] = ["status", "reductions"];

@@ -8,5 +8,4 @@ mod repository;
 mod simulator;
 mod support;
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use allocator as _;
