@@ -1,5 +1,8 @@
 //! Embeds the shipped scenarios, the list of differences from Kafka and the clock library of `test` in the binary, and
-//! computes the digest of its sources. Also collects the limits for their reference page.
+//! records the digest and the commit of its sources. Also collects the limits for their reference page.
+
+#[path = "build/commit.rs"]
+mod commit;
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -24,11 +27,23 @@ fn main() -> io::Result<()> {
     if env::var("CARGO_CFG_TARGET_OS").is_ok_and(|system| system == "linux") {
         compile_library("sim/cli/src/test/clock.c", &directory("OUT_DIR").join("clock.so"))?;
     }
-    let sources = source_files()?;
+    let roots = source_roots()?;
+    let sources = source_files(&roots)?;
     fs::write(directory("OUT_DIR").join("differences.rs"), difference_table(&sources)?)?;
     fs::write(directory("OUT_DIR").join("limits.rs"), limit_table(&sources)?)?;
     println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest(&sources)?);
+    record_commit(roots);
     Ok(())
+}
+
+/// Sets `KAFKASIM_COMMIT`, which is empty if the commit is unknown. The embedded scenarios count as sources here.
+fn record_commit(mut sources: Vec<PathBuf>) {
+    let root = Path::new(".");
+    sources.push(PathBuf::from("scenarios"));
+    for file in commit::files_of_head(root) {
+        println!("cargo::rerun-if-changed={}", file.display());
+    }
+    println!("cargo::rustc-env=KAFKASIM_COMMIT={}", commit::checked_out(root, &sources).unwrap_or_default());
 }
 
 /// Compiles a C23 file to a shared library for the target.
@@ -112,15 +127,21 @@ fn comment_paragraphs(source: &str) -> Vec<String> {
     paragraphs
 }
 
-/// Returns all source files. Scenarios are left out: a report has a separate digest of its scenario.
-fn source_files() -> io::Result<Vec<PathBuf>> {
+/// Returns the files and directories of the sources. Scenarios are left out: a report has a separate digest of its
+/// scenario.
+fn source_roots() -> io::Result<Vec<PathBuf>> {
     let mut sources = Vec::from(OTHER_SOURCES.map(PathBuf::from));
     for root in PACKAGE_ROOTS {
         add_packages(Path::new(root), &mut sources)?;
     }
+    Ok(sources)
+}
+
+/// Returns all files at or below the `roots`.
+fn source_files(roots: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
-    for source in sources {
-        paths.extend(watched_files(&source)?);
+    for root in roots {
+        paths.extend(watched_files(root)?);
     }
     Ok(paths)
 }

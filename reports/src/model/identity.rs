@@ -16,15 +16,29 @@ pub struct Tool {
     pub version: String,
     /// Digest of the sources that the binary was built from, when known.
     pub source_digest: Option<String>,
+    /// The Git commit that the binary was built from, when known. It ends in `-dirty` if the sources had
+    /// uncommitted changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
 }
 
 impl Tool {
-    /// Describes the build for people: `0.1.0 from sources b3:5d0c1f27a9e4`.
+    /// Describes the build for people: `0.1.0 from sources b3:5d0c1f27a9e4`, and then `, commit` with its hash.
     pub fn build(&self) -> String {
-        match &self.source_digest {
+        let sources = match &self.source_digest {
             Some(digest) => format!("{} from sources {digest:.15}", self.version),
             None => format!("{} from unknown sources", self.version),
+        };
+        match &self.commit {
+            Some(commit) => format!("{sources}, commit {commit}"),
+            None => sources,
         }
+    }
+
+    /// Returns whether both programs were built from the same sources, so that a seed gives the same run in both.
+    /// The commit does not count: two commits can differ only in their documentation.
+    pub fn has_same_sources(&self, other: &Tool) -> bool {
+        self.version == other.version && self.source_digest == other.source_digest
     }
 }
 

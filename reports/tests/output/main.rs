@@ -2,7 +2,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `support.rs` | hand-written reports, one for each verdict |
+//! | `support.rs` | constructed reports, one for each verdict |
 //! | `terminal.rs` | terminal output |
 //! | `documents.rs` | JSON documents and schemas |
 //! | `files.rs` | atomic file writes |

@@ -1,4 +1,4 @@
-//! Hand-written reports, one for each verdict.
+//! Constructed reports, one for each verdict.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,12 @@ use kafkasim_reports::model::*;
 use kafkasim_reports::stats::Quantiles;
 
 pub fn tool() -> Tool {
-    Tool { name: "kafkasim".into(), version: "0.1.0".into(), source_digest: Some("b3:5d0c".into()) }
+    Tool {
+        name: "kafkasim".into(),
+        version: "0.1.0".into(),
+        source_digest: Some("b3:5d0c".into()),
+        commit: Some("0123456789abcdef0123456789abcdef01234567".into()),
+    }
 }
 
 fn draft(name: &str, seed: u64, expected: Verdict, check: Option<&str>) -> Report {

@@ -121,7 +121,7 @@ fn compare(old: &Report, new: &mut Report) {
         "the run differs from the report (fingerprint {}, expected {})",
         new.run.fingerprint.last, old.run.fingerprint.last
     );
-    if old.run.tool != new.run.tool {
+    if !old.run.tool.has_same_sources(&new.run.tool) {
         return eprintln!("kafkasim: {difference}: replay it with the build that wrote the report");
     }
     if old.run.plan_digest != new.run.plan_digest {

@@ -124,7 +124,7 @@ fn warn_about_other_build(report: &str) {
         tool: Tool,
     }
     if let Ok(Header { run: Run { tool: writer } }) = serde_json::from_str(report)
-        && writer != tool()
+        && !writer.has_same_sources(&tool())
     {
         let writer = writer.build();
         let this = tool().build();

@@ -47,12 +47,13 @@ use crate::plan::Plan;
 use crate::remedies;
 use crate::run::RunOutcome;
 
-/// Returns the name, version and source digest of this build.
+/// Returns the name, version, source digest and commit of this build.
 pub fn tool() -> Tool {
     Tool {
         name: "kafkasim".to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         source_digest: Some(env!("KAFKASIM_SOURCE_DIGEST").to_owned()),
+        commit: Some(env!("KAFKASIM_COMMIT").to_owned()).filter(|commit| !commit.is_empty()),
     }
 }
 

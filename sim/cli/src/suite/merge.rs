@@ -98,7 +98,7 @@ impl Shards {
     /// shards, and so might derive other tasks.
     pub fn parameters<P: DeserializeOwned>(&self) -> Result<P, SuiteError> {
         let ShardOutput { dir, head, .. } = &self.parts[0];
-        if head.tool != tool() {
+        if !head.tool.has_same_sources(&tool()) {
             return Err(SuiteError::Incomplete(vec![format!(
                 "{} is from another version ({}) than this program ({}): merge with the binary of the shards",
                 dir.display(),
