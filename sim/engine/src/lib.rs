@@ -18,11 +18,6 @@
 //! | [`workload`] | the applications that drive the clients |
 //! | [`nemesis`] | fault injection: which fault fires, when, and on which target |
 
-#[cfg(not(madsim))]
-compile_error!(
-    "build with --cfg madsim: run cargo from inside the repository (its .cargo/config.toml sets it) and leave RUSTFLAGS unset"
-);
-
 pub mod client;
 pub mod host;
 pub mod nemesis;

@@ -1,0 +1,27 @@
+//! Stops a build that lacks `--cfg madsim`, without which madsim is not deterministic, and says how to set it.
+
+/// What to do for each way of building. Cargo hides `RUSTFLAGS` from a build script, so it cannot select one.
+const MESSAGE: &str = r#"kafkasim must be compiled with `--cfg madsim`, which makes its scheduler deterministic.
+
+If RUSTFLAGS is set, or your Cargo configuration has `rustflags` for a target, these replace all
+other flags. Add ours to them, and then repeat your cargo or pip command:
+
+    export RUSTFLAGS="$RUSTFLAGS --cfg madsim"
+
+Otherwise, to install from a git URL, pass the flag on the command line:
+
+    cargo install --locked --git URL kafkasim --config 'build.rustflags=["--cfg","madsim"]'
+
+To build from a checkout, run cargo inside it, where .cargo/config.toml sets the flag:
+
+    cargo install --locked --path sim/cli
+
+To test a Rust application of your own, run `cargo sim`: see docs/guides/rust-applications.md."#;
+
+fn main() {
+    println!("cargo::rerun-if-changed=build.rs");
+    if std::env::var_os("CARGO_CFG_MADSIM").is_none() {
+        eprintln!("{MESSAGE}");
+        std::process::exit(1);
+    }
+}
