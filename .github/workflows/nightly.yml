@@ -17,27 +17,29 @@ jobs:
       CHROMIUM: /usr/bin/google-chrome
       KSQLDB_CHECKOUT: ${{ github.workspace }}/target/ksqldb
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
+        with: { fetch-depth: 0 } # The steps install-git and linters clone the checkout.
+      - uses: actions/checkout@v7
         with:
           repository: confluentinc/ksql
           ref: 354e3d1c2d217dc846460ea757f62278586ec61a
           sparse-checkout: ksqldb-functional-tests/src/test/resources/query-validation-tests
           path: target/ksqldb
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: { go-version-file: sim/interop/kafka/franz-go/go.mod, cache: false }
-      - uses: actions/setup-java@v4
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: { node-version: 26 }
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with: { python-version: "3.15" }
       - run: rustup toolchain install
       - run: cargo install --locked mdbook --version 0.5.2
+      - run: cargo install --locked cargo-audit
       # Root lets the steps install Debian packages and create network namespaces. A skipped step fails the job.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: nightly-out
           path: |

@@ -16,8 +16,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with: { python-version: "3.15" }
       - run: rustup toolchain install
       - name: Build the wheel
@@ -34,7 +34,7 @@ jobs:
         run: |
           cp "$(command -v kafkasim)" .
           tar -czf "dist/kafkasim-$GITHUB_REF_NAME-$(rustc --print host-tuple).tar.gz" kafkasim LICENSE README.md
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: { name: "dist-${{ matrix.runner }}", path: dist }
 
   draft:
@@ -42,7 +42,7 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: { contents: write }
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { pattern: dist-*, path: dist, merge-multiple: true }
       - name: Create the draft release
         working-directory: dist

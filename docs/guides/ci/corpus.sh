@@ -10,15 +10,16 @@ shopt -s nullglob
 out=kafkasim-out
 
 restore() {
-  local file answer count=0 red=0
+  local file answer status count=0 red=0
   mkdir -p $out/corpus
   for file in "$1"/*.toml; do
     cp "$file" $out/corpus/
-    answer=$(kafkasim run "$out/corpus/${file##*/}" 2>&1) || true
+    status=0
+    answer=$(kafkasim run "$out/corpus/${file##*/}" 2>&1) || status=$?
     count=$((count + 1))
-    case $answer in
-      PASS* | EXPECTED* | HARM*) ;;
-      INCONCLUSIVE*) printf '%s\n\n' "$answer" ;; # with other code its faults may find no target
+    case $status in
+      0) ;;
+      2) printf '%s\n\n' "$answer" ;; # inconclusive: with other code its faults may find no target
       *) printf '%s\n\n' "$answer" && red=$((red + 1)) ;;
     esac
   done

@@ -9,62 +9,74 @@ on:
 permissions: { contents: read }
 
 env:
-  KAFKASIM_SOURCE: . # where the sources of kafkasim are in your repository, such as a submodule
+  KAFKASIM_GIT: https://example.org/kafkasim.git # the git URL of kafkasim
+  KAFKASIM_REVISION: "REVISION" # a commit hash or a tag; not a branch, because its build stays in the cache
 
 jobs:
   # One binary and one times.json for all shards: a cache may change between two of them, an artifact does not.
   build:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
-        with: { submodules: true }
-      - uses: actions/cache/restore@v4
+      - id: cache
+        uses: actions/cache@v6
+        with:
+          path: |
+            kit/kafkasim
+            kit/corpus.sh
+          key: kafkasim-binary-ubuntu-24.04-${{ runner.arch }}-${{ env.KAFKASIM_REVISION }}
+      - name: Build kafkasim
+        if: steps.cache.outputs.cache-hit != 'true'
+        run: |
+          git clone --quiet "$KAFKASIM_GIT" "$RUNNER_TEMP/kafkasim"
+          cd "$RUNNER_TEMP/kafkasim"
+          git checkout --quiet "$KAFKASIM_REVISION" --
+          rustup toolchain install
+          RUSTFLAGS="--cfg madsim" cargo build --release --locked --target-dir target
+          install -D -t "$GITHUB_WORKSPACE/kit" target/release/kafkasim docs/guides/ci/corpus.sh
+      - uses: actions/cache/restore@v6
         with:
           path: kafkasim-out/times.json
           key: kafkasim-times-${{ github.run_id }}
           restore-keys: kafkasim-times-
-      - run: |
-          (cd "$KAFKASIM_SOURCE" && cargo build --release --locked)
-          mkdir -p kit
-          cp "$KAFKASIM_SOURCE"/{target/release/kafkasim,docs/guides/ci/corpus.sh} kit/
-          cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
-      - uses: actions/upload-artifact@v4
+      - run: cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
+      - uses: actions/upload-artifact@v7
         with: { name: kit, path: kit, overwrite: true }
 
   suite:
     needs: build
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
       matrix: { shard: [1, 2, 3, 4] }
     env:
       SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: { name: kit, path: kit }
       - run: sudo install kit/kafkasim /usr/local/bin
       - run: kafkasim suite ./scenarios --seeds 1..10 --shard "$SHARD" --times kit/times.json
+        continue-on-error: true # The merge decides, and also reports a shard that did not finish.
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: { name: "part-${{ matrix.shard }}", path: kafkasim-out, overwrite: true }
 
   merge:
     needs: suite
     if: always() # a required check that is skipped counts as green
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { name: kit, path: kit }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { pattern: part-*, path: kafkasim-out, merge-multiple: true }
       - run: sudo install kit/kafkasim /usr/local/bin
       - run: kafkasim merge kafkasim-out --github --junit kafkasim-out/junit.xml --html kafkasim-out/suite.html
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: { name: kafkasim-out, path: kafkasim-out, overwrite: true }
       - if: ${{ !cancelled() }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: kafkasim-out/times.json
           key: kafkasim-times-${{ github.run_id }}-${{ github.run_attempt }}
@@ -72,12 +84,12 @@ jobs:
   random-scenarios:
     needs: build
     if: github.event_name == 'schedule'
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { name: kit, path: kit }
       - run: sudo install kit/kafkasim kit/corpus.sh /usr/local/bin
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: corpus
           key: kafkasim-corpus-${{ github.run_id }}
@@ -88,10 +100,10 @@ jobs:
       - if: always()
         run: corpus.sh save corpus
       - if: always()
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: corpus
           key: kafkasim-corpus-${{ github.run_id }}-${{ github.run_attempt }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: { name: finds, path: kafkasim-out, overwrite: true }

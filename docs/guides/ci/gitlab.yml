@@ -2,28 +2,39 @@
 stages: [build, test, merge]
 
 variables:
-  KAFKASIM_SOURCE: . # where the sources of kafkasim are in your repository, such as a submodule
-  GIT_SUBMODULE_STRATEGY: normal
+  KAFKASIM_GIT: https://example.org/kafkasim.git # the git URL of kafkasim
+  KAFKASIM_REVISION: "REVISION" # a commit hash or a tag; not a branch, because its build stays in the cache
 
 default:
-  image: rust:1.100
+  image: rust:1.100-trixie
   before_script:
     - export PATH="$CI_PROJECT_DIR/kit:$PATH"
 
 # One binary and one times.json for all shards: a cache may change between two of them, an artifact does not.
 build:
   stage: build
-  cache: { key: kafkasim-times, paths: [kafkasim-out/times.json], policy: pull }
+  cache:
+    - { key: "kafkasim-binary-trixie-$KAFKASIM_REVISION", paths: [kit/kafkasim, kit/corpus.sh] }
+    - { key: kafkasim-times, paths: [kafkasim-out/times.json], policy: pull }
   script:
-    - (cd "$KAFKASIM_SOURCE" && cargo build --release --locked)
-    - mkdir -p kit
-    - cp "$KAFKASIM_SOURCE"/{target/release/kafkasim,docs/guides/ci/corpus.sh} kit/
+    - |
+      if [ ! -x kit/kafkasim ]; then
+        source=$(mktemp -d)
+        git clone --quiet "$KAFKASIM_GIT" "$source"
+        cd "$source"
+        git checkout --quiet "$KAFKASIM_REVISION" --
+        rustup toolchain install
+        RUSTFLAGS="--cfg madsim" cargo build --release --locked --target-dir target
+        install -D -t "$CI_PROJECT_DIR/kit" target/release/kafkasim docs/guides/ci/corpus.sh
+        cd "$CI_PROJECT_DIR"
+      fi
     - cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
   artifacts: { paths: [kit] }
 
 suite:
   stage: test
   parallel: 4
+  allow_failure: true # The merge decides, and also reports a shard that did not finish.
   script:
     - kafkasim suite ./scenarios --seeds 1..10 --shard auto/$CI_NODE_TOTAL --times kit/times.json
   artifacts: { when: always, paths: [kafkasim-out] }
@@ -31,6 +42,7 @@ suite:
 merge:
   stage: merge
   when: always
+  dependencies: [build, suite]
   cache: { key: kafkasim-times, paths: [kafkasim-out/times.json], policy: push, when: always }
   script:
     - kafkasim merge kafkasim-out --junit kafkasim-out/junit.xml --html kafkasim-out/suite.html

@@ -1,10 +1,33 @@
-# A suite as an indexed job, and its merge (Kubernetes 1.29 or later). Yours: an image with kafkasim on its PATH and scenarios in
-# /suite/scenarios, and a ReadWriteMany claim called kafkasim-out, without the shard-* directories of an earlier suite.
+# A suite as an indexed job, and its merge (Kubernetes 1.29 or later). kubernetes.sh runs the three jobs in order.
 #
-#   kubectl apply -f kubernetes.yml -l step=suite
-#   kubectl wait job/kafkasim-suite --for=condition=complete --timeout=2h
-#   kubectl apply -f kubernetes.yml -l step=merge       # however that has ended
-#   kubectl logs -f job/kafkasim-merge
+# You provide a ReadWriteMany claim called kafkasim-out, to which user 1000 can write, and an image with your scenarios.
+# Build the image of kafkasim once for each revision, keep it in your registry, and copy your scenarios on top of it:
+#
+#   docker build --tag example.org/kafkasim:REVISION URL#REVISION
+#
+#   FROM example.org/kafkasim:REVISION
+#   COPY scenarios /suite/scenarios
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: kafkasim-clean
+  labels: { step: clean }
+spec:
+  backoffLimit: 0
+  template:
+    spec:
+      restartPolicy: Never
+      containers:
+        - name: clean
+          image: example.org/my-scenarios:1
+          workingDir: /suite
+          command: [sh, -c]
+          # The merge must not use an old result of a shard that never starts.
+          args:
+            - rm -rf kafkasim-out/shard-* kafkasim-out/junit.xml
+          volumeMounts: [{ name: out, mountPath: /suite/kafkasim-out }]
+      volumes: [{ name: out, persistentVolumeClaim: { claimName: kafkasim-out } }]
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -20,10 +43,10 @@ spec:
       restartPolicy: Never
       containers:
         - name: suite
-          image: example.org/kafkasim:1
+          image: example.org/my-scenarios:1
           workingDir: /suite
           command: [sh, -c]
-          # Exit codes up to 3 are verdicts, and for the merge to tell; only a shard that did not get there is tried again.
+          # Exit codes up to 3 are verdicts, which the merge reports. Only a shard with another exit code is tried again.
           args:
             - kafkasim suite ./scenarios --seeds 1..1000 -j 4 --shard auto/100 || [ $? -le 3 ]
           resources:
@@ -43,7 +66,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: merge
-          image: example.org/kafkasim:1
+          image: example.org/my-scenarios:1
           workingDir: /suite
           command: [sh, -c]
           args:

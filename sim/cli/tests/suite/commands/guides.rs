@@ -97,3 +97,59 @@ fn the_corpus_script_keeps_failures_between_jobs() {
         "{ended:?}"
     );
 }
+
+#[test]
+fn the_corpus_script_fails_for_harm_that_a_find_does_not_accept() {
+    let accepted =
+        read(&root(), "scenarios/questions/acks-one.toml").replace("format = 1", "format = 1\nseed = 1");
+    let (unaccepted, _) = accepted.split_once("[expect]").unwrap();
+    let dir = directory(&[("store/accepted.toml", &accepted), ("store/unaccepted.toml", unaccepted)]);
+    let ended = bash(dir.path(), "KAFKASIM_RERUNS=0 corpus.sh restore store");
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    assert!(ended.out.ends_with("1 of 2 earlier finds are still red\n"), "{ended:?}");
+}
+
+/// Runs `kubernetes.sh` with a `kubectl` that runs the commands of the manifest here, with two shards and three seeds.
+fn on_kubernetes(dir: &Path) -> CommandOutput {
+    let script = r#"
+        kubectl() {
+          case $1 in
+            apply)
+              step=${5#step=}
+              line=$(sed -n "/step: $step/,/volumeMounts/ s/^ *- \(kafkasim\|rm\) /\1 /p" "$3")
+              line=${line/1..1000/1..3}
+              [ "$step" = suite ] && indexes='0 1' || indexes=0
+              for index in $indexes; do
+                JOB_COMPLETION_INDEX=$index sh -c "${line/auto\/100/auto/2}" >"kafkasim-$step.log" 2>&1
+                echo $? >"kafkasim-$step.code"
+              done ;;
+            get) cat "${4#job-name=}.code" ;;
+            logs) cat "${2#job/}.log" ;;
+          esac
+        }
+        export -f kubectl
+        kubernetes.sh"#;
+    bash(dir, script)
+}
+
+#[test]
+fn the_kubernetes_script_prints_the_merge_of_a_passing_suite() {
+    let ended = on_kubernetes(directory(&[("scenarios/tiny.toml", TINY)]).path());
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+    assert!(ended.out.contains("OK  3 runs: "), "{ended:?}");
+}
+
+#[test]
+fn the_kubernetes_script_exits_with_the_code_of_a_failing_merge() {
+    let ended = on_kubernetes(directory(&[("scenarios/failing.toml", &failing())]).path());
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+}
+
+#[test]
+fn the_kubernetes_script_does_not_merge_the_shards_of_an_earlier_suite() {
+    let dir = directory(&[("scenarios/tiny.toml", TINY)]);
+    assert_eq!(on_kubernetes(dir.path()).code, Some(0));
+    std::fs::remove_dir_all(dir.path().join("scenarios")).unwrap();
+    let ended = on_kubernetes(dir.path());
+    assert_eq!(ended.code, Some(5), "{ended:?}");
+}
