@@ -1,4 +1,4 @@
-//! The harness of the Raft unit tests: one node on an in-memory disk, driven by hand.
+//! The harness of the Raft unit tests: one node on an in-memory disk, driven by the test.
 
 use bytes::Bytes;
 

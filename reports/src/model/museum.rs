@@ -10,7 +10,7 @@ pub struct MuseumReport {
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.museum/2")))]
     pub schema: String,
     /// The number of independent searches with random faults (campaigns) for each defect; 0 if only the
-    /// hand-written scenarios were run.
+    /// directed scenarios were run.
     pub campaigns: u64,
     /// The maximum number of seeds that one random search for a defect tries.
     pub seed_limit: u64,
@@ -26,7 +26,7 @@ pub struct DefectResult {
     pub defect: String,
     /// The name of the defect, e.g. `no-maximal-isr`.
     pub name: String,
-    /// The hand-written (directed) scenario that triggers the defect; null if there is none.
+    /// The directed scenario that triggers the defect; null if there is none.
     pub scenario: Option<String>,
     /// Whether the scenario written to trigger the defect violates its expected check on every seed.
     pub directed_fails: bool,

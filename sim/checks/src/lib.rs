@@ -21,7 +21,7 @@
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations, or into harm with a cause |
 //! | `measure/` | [`Measurements`]: availability, and the progress of readers |
-//! | `fixture/` | `TraceBuilder`: hand-written traces for tests |
+//! | `fixture/` | `TraceBuilder`: constructed traces for tests |
 //!
 //! # Example
 //!

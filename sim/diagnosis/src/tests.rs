@@ -1,4 +1,4 @@
-//! Tests of remedies on hand-written traces.
+//! Tests of remedies on constructed traces.
 
 use checks::fixture::TraceBuilder;
 use checks::{Checker, Measurements};

@@ -1,4 +1,4 @@
-//! Tests of stalls and lag on hand-written traces.
+//! Tests of stalls and lag on constructed traces.
 
 use checks::fixture::{TraceBuilder, batch, partition, values};
 use checks::properties::group::fixture::{GROUP, group_config};

@@ -1,4 +1,4 @@
-//! Hand-written traces that test the scopes of causes through the [`crate::Checker`].
+//! Constructed traces that test the scopes of causes through the [`crate::Checker`].
 //!
 //! | file | tests |
 //! |---|---|

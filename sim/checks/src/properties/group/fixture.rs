@@ -1,4 +1,4 @@
-//! Hand-written traces of the group `billing`, which has one member on the consumer's host.
+//! Constructed traces of the group `billing`, which has one member on the consumer's host.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Hand-written traces of two clusters, `a` and `b`, with one flow, the topic `t` and the group `g`.
+//! Constructed traces of two clusters, `a` and `b`, with one flow, the topic `t` and the group `g`.
 
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};

@@ -1,4 +1,4 @@
-//! Hand-written traces of the share group `jobs`, which reads `orders/0` with a delivery limit of 2 and locks of 30 s.
+//! Constructed traces of the share group `jobs`, which reads `orders/0` with a delivery limit of 2 and locks of 30 s.
 
 use std::ops::Range;
 

@@ -123,6 +123,31 @@ fn a_report_is_replayed() {
 }
 
 #[test]
+fn the_version_names_the_build_as_the_report_does() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let report: Report =
+        json::read(&kafkasim(dir.path(), &["run", "tiny.toml", "--format", "json"]).out).unwrap();
+    assert_eq!(report.run.tool.commit.is_some(), root().join(".git").exists());
+    let commit = report.run.tool.commit.map(|commit| format!(", commit {commit}")).unwrap_or_default();
+    let digest = report.run.tool.source_digest.unwrap();
+    let expected = format!("kafkasim {} from sources {digest:.15}{commit}\n", report.run.tool.version);
+    assert_eq!(kafkasim(dir.path(), &["--version"]).out, expected);
+}
+
+#[test]
+fn a_report_of_another_commit_with_the_same_sources_is_replayed_without_a_warning() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let mut report: Report =
+        json::read(&kafkasim(dir.path(), &["run", "tiny.toml", "--format", "json"]).out).unwrap();
+    for commit in [None, Some("0".repeat(40))] {
+        report.run.tool.commit = commit;
+        std::fs::write(dir.path().join("old.json"), json::Document::to_json(&report)).unwrap();
+        let ended = kafkasim(dir.path(), &["replay", "old.json", "--trace", "off"]);
+        assert!(ended.err.starts_with("kafkasim: the run matches the report"), "{ended:?}");
+    }
+}
+
+#[test]
 fn replay_warns_first_about_a_report_of_another_build() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let text = kafkasim(dir.path(), &["run", "tiny.toml", "--format", "json"]).out;
@@ -194,6 +219,14 @@ fn first_screen(scenario: &str, page: &str) -> String {
 #[test]
 fn the_quickstart_prints_what_the_readme_shows() {
     insta::assert_snapshot!(first_screen("scenarios/quickstart.toml", "README.md"));
+}
+
+#[test]
+fn the_readme_shows_the_file_of_the_quickstart() {
+    let file = std::fs::read_to_string(root().join("scenarios/quickstart.toml")).unwrap();
+    let (_schema_line, scenario) = file.split_once('\n').unwrap();
+    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
+    assert!(readme.contains(&format!("```toml\n{scenario}```")), "README.md does not contain:\n{scenario}");
 }
 
 #[test]

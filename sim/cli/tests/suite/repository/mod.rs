@@ -1,6 +1,7 @@
 //! Rules for the sources and the documentation.
 
 mod architecture;
+mod build;
 mod language;
 mod rules;
 mod style;
