@@ -3,10 +3,14 @@
 /// What to do for each way of building. Cargo hides `RUSTFLAGS` from a build script, so it cannot select one.
 const MESSAGE: &str = r#"kafkasim must be compiled with `--cfg madsim`, which makes its scheduler deterministic.
 
-If RUSTFLAGS is set, or your Cargo configuration has `rustflags` for a target, these replace all
-other flags. Add ours to them, and then repeat your cargo or pip command:
+If RUSTFLAGS is set, it replaces all other flags. Add ours, and repeat your cargo or pip command:
 
     export RUSTFLAGS="$RUSTFLAGS --cfg madsim"
+
+If your Cargo configuration has `rustflags` in a [target] table, add "--cfg", "madsim" to that list,
+or pass the flag to cargo like this:
+
+    --config 'target."cfg(all())".rustflags=["--cfg","madsim"]'
 
 Otherwise, to install from a git URL, pass the flag on the command line:
 

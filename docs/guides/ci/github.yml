@@ -10,7 +10,7 @@ permissions: { contents: read }
 
 env:
   KAFKASIM_GIT: https://example.org/kafkasim.git # the git URL of kafkasim
-  KAFKASIM_REVISION: "REVISION" # a commit hash or a tag; not a branch, because its build stays in the cache
+  KAFKASIM_REVISION: "REVISION" # the hash of a commit; not a branch, because its build stays in the cache
 
 jobs:
   # One binary and one times.json for all shards: a cache may change between two of them, an artifact does not.

@@ -3,7 +3,7 @@ stages: [build, test, merge]
 
 variables:
   KAFKASIM_GIT: https://example.org/kafkasim.git # the git URL of kafkasim
-  KAFKASIM_REVISION: "REVISION" # a commit hash or a tag; not a branch, because its build stays in the cache
+  KAFKASIM_REVISION: "REVISION" # the hash of a commit; not a branch, because its build stays in the cache
 
 default:
   image: rust:1.100-trixie
@@ -45,6 +45,7 @@ merge:
   dependencies: [build, suite]
   cache: { key: kafkasim-times, paths: [kafkasim-out/times.json], policy: push, when: always }
   script:
+    - test -x kit/kafkasim || { echo "The job build has failed." && exit 1; }
     - kafkasim merge kafkasim-out --junit kafkasim-out/junit.xml --html kafkasim-out/suite.html
   artifacts:
     when: always

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the jobs of kubernetes.yml, which must be beside this script, in kubectl's current namespace. Prints the result
-# of the merge, and exits with its exit code, or with 74 if a job could not run. TIMEOUT limits each job (default: 2h).
+# of the merge, and exits with its exit code, or with 74 if a job could not run.
+# TIMEOUT limits the wait for each job (default: 2h). A job that takes longer runs on, until the next call deletes it.
 set -euo pipefail
 manifest=$(dirname "$0")/kubernetes.yml
 

@@ -24,7 +24,7 @@ spec:
           command: [sh, -c]
           # The merge must not use an old result of a shard that never starts.
           args:
-            - rm -rf kafkasim-out/shard-* kafkasim-out/junit.xml
+            - rm -rf kafkasim-out/shard-* kafkasim-out/suite.json kafkasim-out/junit.xml
           volumeMounts: [{ name: out, mountPath: /suite/kafkasim-out }]
       volumes: [{ name: out, persistentVolumeClaim: { claimName: kafkasim-out } }]
 ---
