@@ -35,7 +35,7 @@ jobs:
         with: { python-version: "3.15" }
       - run: rustup toolchain install
       - run: cargo install --locked mdbook --version 0.5.2
-      - run: cargo install --locked cargo-audit
+      - run: cargo install --locked cargo-audit cargo-machete
       # Root lets the steps install Debian packages and create network namespaces. A skipped step fails the job.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly
       - if: failure()

@@ -28,7 +28,7 @@
 //! Parse a scenario with the simulator's [`Language`]. A misspelled key gets a suggestion.
 //!
 //! ```
-//! use kafkasim::language::LANGUAGE;
+//! use simulator::language::LANGUAGE;
 //!
 //! let text = "format = 1\nname = 'example'\n[[topic]]\nname = 'orders'\npartitions = 3";
 //! assert_eq!(LANGUAGE.parse("example.toml", text).unwrap().scenario.topics[0].name, "orders");

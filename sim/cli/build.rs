@@ -1,5 +1,5 @@
-//! Embeds the shipped scenarios, the list of differences from Kafka and the clock library of `test` in the binary, and
-//! records the digest and the commit of its sources. Also collects the limits for their reference page.
+//! Embeds the shipped scenarios and the list of differences from Kafka in the binary, and records the digest and the
+//! commit of its sources. Also collects the limits for their reference page.
 
 #[path = "build/commit.rs"]
 mod commit;
@@ -16,17 +16,14 @@ const OTHER_SOURCES: [&str; 3] = ["Cargo.lock", "Cargo.toml", "reports/schema"];
 /// The words with which a paragraph of a comment states a difference from Kafka.
 const MARKER: &str = "Differs from Kafka";
 
-/// Entries of `scenarios/` that are not embedded: the Rust package, and the tests of kafkasim itself.
-const NOT_EMBEDDED: [&str; 5] = ["Cargo.toml", "schema", "src", "tests", "regressions"];
+/// Entries of `scenarios/` that are not embedded: the Rust package.
+const NOT_EMBEDDED: [&str; 4] = ["Cargo.toml", "schema", "src", "tests"];
 
 fn main() -> io::Result<()> {
     let directory = |name| PathBuf::from(env::var_os(name).expect("Cargo sets this variable"));
     // All paths below are relative to the workspace, so the digest does not depend on where it is.
     env::set_current_dir(directory("CARGO_MANIFEST_DIR").join("../.."))?;
     fs::write(directory("OUT_DIR").join("scenarios.rs"), scenario_table()?)?;
-    if env::var("CARGO_CFG_TARGET_OS").is_ok_and(|system| system == "linux") {
-        compile_library("sim/cli/src/test/clock.c", &directory("OUT_DIR").join("clock.so"))?;
-    }
     let roots = source_roots()?;
     let sources = source_files(&roots)?;
     fs::write(directory("OUT_DIR").join("differences.rs"), difference_table(&sources)?)?;
@@ -44,18 +41,6 @@ fn record_commit(mut sources: Vec<PathBuf>) {
         println!("cargo::rerun-if-changed={}", file.display());
     }
     println!("cargo::rustc-env=KAFKASIM_COMMIT={}", commit::checked_out(root, &sources).unwrap_or_default());
-}
-
-/// Compiles a C23 file to a shared library for the target.
-fn compile_library(source: &str, library: &Path) -> io::Result<()> {
-    let mut compiler =
-        cc::Build::new().std("gnu2x").opt_level(2).debug(false).pic(true).get_compiler().to_command();
-    let status = compiler.args(["-shared", "-s", source, "-ldl", "-pthread", "-o"]).arg(library).status()?;
-    if status.success() {
-        Ok(())
-    } else {
-        Err(io::Error::other(format!("failed to compile {source}: {status}")))
-    }
 }
 
 /// Returns a Rust slice expression with the path and the text of every shipped scenario.

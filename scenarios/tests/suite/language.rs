@@ -1,8 +1,8 @@
 //! Tests of the scenario format's semantics: values, defaults, variants and overrides.
 
-use kafkasim::language::LANGUAGE;
 use kafkasim_scenarios::Parsed;
 use kafkasim_scenarios::model::*;
+use simulator::language::LANGUAGE;
 
 const HEAD: &str = "format = 1\nname = \"x\"\n";
 

@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
-use kafkasim::language::LANGUAGE;
 use kafkasim_scenarios::Severity;
+use simulator::language::LANGUAGE;
 
 fn cases() -> Vec<(String, String)> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/rejects");

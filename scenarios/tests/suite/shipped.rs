@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use kafkasim::language::LANGUAGE;
 use kafkasim_scenarios::model::{Fault, Span};
 use kafkasim_scenarios::{Parsed, Severity, shipped};
+use simulator::language::LANGUAGE;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

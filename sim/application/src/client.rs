@@ -10,9 +10,9 @@ use broker::ids::{Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::{Duration, Instant};
 use broker::timing::ProcessTiming;
-use kafkasim::history::{ExternalEvent, HistoryEvent};
-use kafkasim::plan::PlannedApplication;
-use kafkasim::world::Outputs;
+use engine::world::Outputs;
+use plan::PlannedApplication;
+use plan::history::{ExternalEvent, HistoryEvent};
 
 use crate::process::{ClientIndex, Process, State};
 

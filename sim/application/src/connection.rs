@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 use broker::io::{Address, ConnectionId, Effect, Input};
 use broker::time::Instant;
 use bytes::BytesMut;
-use kafkasim::world::Outputs;
+use engine::world::Outputs;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::client::{Client, Handle};

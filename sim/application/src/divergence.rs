@@ -7,8 +7,8 @@ use broker::io::{Address, Effect};
 use broker::time::Instant;
 use broker::wire::ApiKey;
 use bytes::Bytes;
-use kafkasim::history::{ExternalEvent, HistoryEvent};
-use kafkasim::world::Outputs;
+use engine::world::Outputs;
+use plan::history::{ExternalEvent, HistoryEvent};
 
 use crate::process::lock;
 

@@ -4,8 +4,8 @@ use std::task::Poll;
 
 use broker::io::{Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
-use kafkasim::history::{ExternalEvent, HistoryEvent};
-use kafkasim::world::{Machine, Outputs};
+use engine::world::{Machine, Outputs};
+use plan::history::{ExternalEvent, HistoryEvent};
 
 use crate::divergence::Journal;
 use crate::executor::Executor;

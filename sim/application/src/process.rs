@@ -9,10 +9,10 @@ use std::task::{Poll, Waker};
 use broker::io::{ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::timing::ProcessTiming;
-use kafkasim::history::HistoryEvent;
-use kafkasim::plan::PlannedApplication;
-use kafkasim::seed::Seed;
-use kafkasim::world::{Boot, Outputs};
+use engine::world::{Boot, Outputs};
+use plan::PlannedApplication;
+use plan::history::HistoryEvent;
+use plan::seed::Seed;
 
 use crate::client::Client;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::io::Listener;
-use kafkasim::client::SlowRecordsSeen;
-use kafkasim::plan::{HostId, Plan, PlannedApplication};
-use kafkasim::run::{KafkaPrograms, ProgramFactory, RunError};
-use kafkasim::world::{Boot, Machine, Program, StartError};
+use engine::client::SlowRecordsSeen;
+use engine::world::{Boot, Machine, Program, StartError};
+use plan::{HostId, Plan, PlannedApplication};
+use run::{KafkaPrograms, ProgramFactory, RunError};
 
 use crate::application::Application;
 use crate::divergence::Journal;

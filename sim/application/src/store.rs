@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use broker::time::Duration;
-use kafkasim::plan::sample;
-use kafkasim::seed::{ChaCha8Rng, Seed};
+use plan::sample;
+use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::Distribution;
 
 use crate::process::{Process, lock};

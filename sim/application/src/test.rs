@@ -6,13 +6,14 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use kafkasim::commands::Exit;
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::{ScenarioSource, report};
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use kafkasim::tool;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::render::Style;
+use run::{RunOptions, RunOutcome, RunSetup, simulate};
 use scenarios::Overrides;
+use simulator::language::LANGUAGE;
+use simulator::report::{ScenarioSource, report};
 
 use crate::divergence::Journal;
 use crate::process::lock;
@@ -158,7 +159,7 @@ impl Test {
         if self.seeds.is_empty() {
             return Err(format!("the range of seeds {:?} is empty", self.seeds));
         }
-        Ok(ScenarioSource::new(parsed, &std::env::current_dir().unwrap_or_default()))
+        Ok(ScenarioSource::new(parsed, &std::env::current_dir().unwrap_or_default(), tool()))
     }
 
     fn simulate(&self, plan: &Plan, is_traced: bool) -> (RunOutcome, Journal) {

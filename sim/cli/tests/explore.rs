@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use broker::time::Duration;
-use kafkasim::explore::{
+use plan::Plan;
+use plan::seed::Seed;
+use run::{RunOptions, RunSetup, simulate};
+use search::explore::{
     BranchMode, Branching, EnumerationQuery, Leaf, Merging, SearchSpace, With, WorkerPool, search_for_defect,
 };
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use simulator::language::LANGUAGE;
 
 /// A forked process has only one thread, so no other test may run concurrently.
 static ALONE: Mutex<()> = Mutex::new(());
@@ -208,7 +208,7 @@ fn steps_are_valid_on_the_museum_base_scenarios() {
             assert!(
                 leaf.problem
                     .as_ref()
-                    .is_none_or(|find| find.check == kafkasim::random_scenarios::Problem::UNACCEPTED),
+                    .is_none_or(|find| find.check == search::random_scenarios::Problem::UNACCEPTED),
                 "{leaf:?}"
             );
             assert_file_reproduces(&search_space, Seed(1), &leaf);
@@ -379,7 +379,7 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
             seen.extend(leaf.affected_records.keys().map(ToString::to_string));
             seen.extend(
                 leaf.problem
-                    .filter(|find| find.check != kafkasim::random_scenarios::Problem::UNACCEPTED)
+                    .filter(|find| find.check != search::random_scenarios::Problem::UNACCEPTED)
                     .map(|find| find.check),
             );
         }

@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use kafkasim::commands::args::Jobs;
-use kafkasim::commands::screen::Screen;
-use kafkasim::commands::{Exit, Failure, findings, interrupt, select};
-use kafkasim::random_scenarios::{self, Kind};
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
+use kafkasim::commands::support::args::Jobs;
+use kafkasim::commands::support::screen::Screen;
+use kafkasim::commands::support::{interrupt, search_files, select};
+use kafkasim::commands::{Exit, Failure};
+use run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
 use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
+use search::random_scenarios::{self, Kind};
 
 const HELP: &str = "\
 The columns are the run, its exit code, its verdict, its number of events, the checks that found an anomaly (with \
@@ -39,7 +40,7 @@ pub struct BaselineArgs {
 /// Runs the scenarios, and prints their results in the order of their names.
 pub fn baseline(args: &BaselineArgs, screen: &Screen) -> Result<Exit, Failure> {
     for seed in 1..=args.generate {
-        findings::prepare(&args.directory)?;
+        search_files::prepare(&args.directory)?;
         let path = args.directory.join(format!("mixed-{seed}.toml"));
         std::fs::write(&path, random_scenarios::file(Kind::Mixed, seed))
             .map_err(|error| Failure::new(Exit::Io, format!("cannot write {}: {error}", path.display())))?;
@@ -62,7 +63,7 @@ fn rows(file: &ScenarioFile) -> Result<String, Failure> {
     for variant in [None].into_iter().chain(variants.into_iter().map(|variant| Some(variant.name))) {
         let name = reports::model::scenario_key(&file.name, variant.as_deref());
         let source = select::load(&file.path, &Overrides { variant, set: Vec::new() })?;
-        let plan = select::plan(&source, select::default_seed(&source))?;
+        let plan = select::plan(&source, source.default_seed())?;
         rows += &row(&name, &simulate(&plan, &RunSetup::kafka(), RunOptions::default()));
     }
     Ok(rows)

@@ -67,9 +67,9 @@ impl fmt::Display for Estate {
 
 #[cfg(test)]
 mod tests {
-    use kafkasim::language::LANGUAGE;
-    use kafkasim::plan::Plan;
-    use kafkasim::seed::Seed;
+    use plan::Plan;
+    use plan::seed::Seed;
+    use simulator::language::LANGUAGE;
 
     use super::*;
 

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use allocator as _;
 use clap::Parser;
 use kafkasim::commands::Exit;
-use kafkasim::commands::screen::{Colour, Screen};
+use kafkasim::commands::support::screen::{Colour, Screen};
 
 /// Test and measure kafkasim itself.
 #[derive(Debug, Parser)]

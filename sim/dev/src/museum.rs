@@ -7,19 +7,18 @@ use std::sync::atomic::AtomicBool;
 use broker::collections::sort;
 use broker::defects::Defect;
 use clap::Args;
+use kafkasim::commands::support::args::{Format, Jobs, SeedRange};
+use kafkasim::commands::support::screen::Screen;
+use kafkasim::commands::support::{interrupt, select};
+use kafkasim::commands::{Exit, Failure, Stopwatch};
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{DefectResult, ExploreResult, MuseumReport, Outcome};
+use run::{Campaign, RunOptions, RunSetup, campaign, median, simulate, suite};
 use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
-
-use kafkasim::commands::Stopwatch;
-use kafkasim::commands::args::{Format, Jobs, SeedRange};
-use kafkasim::commands::screen::Screen;
-use kafkasim::commands::{Exit, Failure, interrupt, select};
-use kafkasim::explore::{BranchMode, SearchResult, SearchSpace, WorkerPool, search_for_defect};
-use kafkasim::plan::Plan;
-use kafkasim::report::ScenarioSource;
-use kafkasim::run::{Campaign, RunOptions, RunSetup, campaign, median, simulate, suite};
-use kafkasim::seed::Seed;
+use search::explore::{BranchMode, SearchResult, SearchSpace, WorkerPool, search_for_defect};
+use simulator::report::ScenarioSource;
 
 const HELP: &str = "\
 Enables each known bug (defect) in turn. The defect's directed scenario must fail with it and pass \

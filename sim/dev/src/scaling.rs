@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use kafkasim::commands::screen::Screen;
+use kafkasim::commands::support::screen::Screen;
 use kafkasim::commands::{Exit, Failure};
 use reports::model::Report;
 

@@ -12,7 +12,7 @@
 //! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
 //! | `clusters/` | the observer of a run with several clusters |
 //! | `usual_latency.rs` | the latency of records that were batched under steady load |
-//! | `monitor.rs` | shows the progress of a long run, and stops it at the memory budget |
+//! | `monitor.rs` | reports the progress of a long run, and stops it at the memory budget |
 //! | `strategy.rs` | [`SearchStrategy`]: a search strategy that steers a run in progress |
 //! | `branch_point.rs` | [`BranchPoint`]: a new seed from a given event on |
 //! | `checking.rs` | [`RunChecker`]: the interface between a run and its checker |
@@ -71,7 +71,7 @@ pub use campaign::{Campaign, campaign, median};
 pub use checker::KafkaChecker;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
-pub use monitor::{next_progress_line, planned_length};
+pub use monitor::{ProgressView, ShowProgress, planned_length};
 pub use network_limits::is_network_steady;
 pub use outcome::{RunOutcome, run_key};
 pub use programs::node_program;

@@ -1,10 +1,7 @@
-//! Watches a run from outside the simulation: shows its progress, and stops it before memory runs out.
-
-use std::io::Write;
+//! Watches a run from outside the simulation: reports its progress, and stops it before memory runs out.
 
 use broker::time::{Duration, Instant};
 use engine::host::EndReason;
-use indicatif::{HumanDuration, ProgressBar, ProgressFinish, ProgressStyle};
 use plan::Plan;
 use scenarios::model::{PhaseEnd, PhaseKind};
 
@@ -12,25 +9,24 @@ use scenarios::model::{PhaseEnd, PhaseKind};
 const BUDGET_VARIABLE: &str = "KAFKASIM_MEMORY_MB";
 /// The default budget, in percent of the memory of the machine or container. The report needs memory too.
 const BUDGET_PERCENT: u64 = 70;
-/// The real time after which a run counts as long.
-const LONG: Duration = Duration::from_secs(2);
 
-/// Returns when the next progress line is due if standard error is not a terminal, given the time of the last one. The
-/// interval grows, so that a log has only a few lines, but a CI system still sees output.
-pub fn next_progress_line(last: Duration) -> Duration {
-    last + (last * 2).clamp(Duration::from_secs(10), Duration::from_secs(300))
+/// Shows the progress of one run to its user.
+pub trait ProgressView {
+    /// Shows that the run has reached this simulated time. It is called about ten times a second.
+    fn show(&mut self, simulated: Duration);
+
+    /// Shows a warning about the run.
+    fn warn(&self, message: &str);
 }
+
+/// Creates the view for the run of a plan.
+pub type ShowProgress = fn(&Plan) -> Box<dyn ProgressView>;
 
 /// The monitor of one run.
 pub(super) struct Monitor {
-    /// The simulated time that the run is planned to take, if its progress is shown.
-    length: Option<Duration>,
-    /// Whether that is only an upper bound.
-    may_end_earlier: bool,
-    bar: Option<ProgressBar>,
-    #[expect(clippy::disallowed_types, reason = "progress is outside of the simulation")]
-    started: std::time::Instant,
-    next_line: Duration,
+    /// The simulated time that the run is planned to take.
+    length: Duration,
+    view: Option<Box<dyn ProgressView>>,
     growth: MemoryGrowth,
 }
 
@@ -60,73 +56,34 @@ impl MemoryGrowth {
 }
 
 impl Monitor {
-    #[expect(clippy::disallowed_types, reason = "progress is outside of the simulation")]
-    pub fn new(plan: &Plan, shows_progress: bool) -> Monitor {
-        let length = shows_progress.then(|| planned_length(plan));
-        let mut phases = plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run);
-        let may_end_earlier = phases.any(|phase| !matches!(phase.end, PhaseEnd::For { .. }));
-        let next_line = next_progress_line(Duration::ZERO);
-        Monitor {
-            length,
-            may_end_earlier,
-            bar: None,
-            started: std::time::Instant::now(),
-            next_line,
-            growth: MemoryGrowth::default(),
-        }
+    pub fn new(plan: &Plan, progress: Option<ShowProgress>) -> Monitor {
+        let view = progress.map(|create| create(plan));
+        Monitor { length: planned_length(plan), view, growth: MemoryGrowth::default() }
     }
 
     /// Shows that the run has reached `now`. Returns why it must stop, if it must.
     pub fn check(&mut self, now: Instant) -> Option<EndReason> {
-        let elapsed = self.started.elapsed();
-        if let Some(length) = self.length
-            && elapsed >= LONG
-        {
-            self.show(now - Instant::ZERO, length, elapsed);
+        let simulated = now - Instant::ZERO;
+        if let Some(view) = &mut self.view {
+            view.show(simulated);
         }
         let used = bytes_in(&std::fs::read_to_string("/proc/self/status").ok()?, "VmRSS")?;
         let budget = memory_budget()?;
         if used > budget {
             return Some(EndReason::MemoryBudget);
         }
-        if let Some(length) = self.length
-            && let Some(needed) = self.growth.project(now - Instant::ZERO, used, length)
+        if let Some(view) = &self.view
+            && let Some(needed) = self.growth.project(simulated, used, self.length)
             && needed > budget
         {
-            self.warn_of_memory(needed, budget);
-        }
-        None
-    }
-
-    fn warn_of_memory(&self, needed: u64, budget: u64) {
-        let warn = || {
-            let _ = writeln!(
-                std::io::stderr(),
-                "kafkasim: if its memory keeps growing at this rate, the run needs {} MB and stops at the budget of {} MB. \
+            view.warn(&format!(
+                "if its memory keeps growing at this rate, the run needs {} MB and stops at the budget of {} MB. \
                  Reduce the rates, the partitions, the clients or the length of the run, or raise {BUDGET_VARIABLE}.",
                 needed / 1_000_000,
                 budget / 1_000_000,
-            );
-        };
-        match &self.bar {
-            Some(bar) => bar.suspend(warn),
-            None => warn(),
+            ));
         }
-    }
-
-    fn show(&mut self, simulated: Duration, length: Duration, elapsed: Duration) {
-        let bar = self.bar.get_or_insert_with(|| {
-            let style = ProgressStyle::with_template("{bar:20}  {msg}").expect("the template is valid");
-            ProgressBar::new(length.as_secs()).with_style(style).with_finish(ProgressFinish::AndClear)
-        });
-        let text = describe(simulated, length, self.may_end_earlier, elapsed);
-        if bar.is_hidden() && elapsed >= self.next_line {
-            self.next_line = next_progress_line(elapsed);
-            // Unlike `eprintln!`, this does not panic if standard error is closed.
-            let _ = writeln!(std::io::stderr(), "kafkasim: {text}");
-        }
-        bar.set_position(simulated.as_secs());
-        bar.set_message(text);
+        None
     }
 }
 
@@ -139,23 +96,6 @@ pub fn planned_length(plan: &Plan) -> Duration {
             PhaseEnd::Until { .. } => plan.time_limit_us,
         });
     Duration::from_micros(lengths.fold(0, u64::saturating_add).min(plan.time_limit_us))
-}
-
-/// Describes the progress, and estimates the remaining real time from the speed so far.
-fn describe(simulated: Duration, length: Duration, may_end_earlier: bool, elapsed: Duration) -> String {
-    if simulated > length {
-        return format!(
-            "{}s simulated, waiting for faults to end and clients to finish",
-            simulated.as_secs()
-        );
-    }
-    let (bound, estimate) = if may_end_earlier { ("at most ", "up to") } else { ("", "about") };
-    let done = format!("{}s of {bound}{}s simulated", simulated.as_secs(), length.as_secs());
-    let rest = length.saturating_sub(simulated).as_millis() * elapsed.as_millis();
-    match rest.checked_div(simulated.as_millis()).and_then(|ms| u64::try_from(ms).ok()) {
-        Some(ms @ 1..) => format!("{done}, {estimate} {} left", HumanDuration(Duration::from_millis(ms))),
-        _ => done,
-    }
 }
 
 /// Returns the memory that the process may use, in bytes; `None` if the system does not tell how much it has.
@@ -199,26 +139,5 @@ mod tests {
         let projected =
             samples.map(|(second, used)| growth.project(Duration::from_secs(second), used, length));
         assert_eq!(projected, [None, None, None, Some(1_400), None]);
-    }
-
-    #[test]
-    fn progress_lines_become_rare() {
-        let times = std::iter::successors(Some(Duration::ZERO), |last| Some(next_progress_line(*last)));
-        assert_eq!(
-            times.take(7).map(|time| time.as_secs()).collect::<Vec<_>>(),
-            [0, 10, 30, 90, 270, 570, 870]
-        );
-    }
-
-    #[test]
-    fn the_rest_is_estimated_from_the_speed_so_far() {
-        let after = |simulated| {
-            describe(Duration::from_secs(simulated), Duration::from_secs(600), false, Duration::from_secs(10))
-        };
-        assert_eq!(after(150), "150s of 600s simulated, about 30 seconds left");
-        assert_eq!(
-            [after(0), after(603)],
-            ["0s of 600s simulated", "603s simulated, waiting for faults to end and clients to finish"]
-        );
     }
 }

@@ -15,7 +15,7 @@ use plan::seed::Seed;
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
 
-use super::monitor::Monitor;
+use super::monitor::{Monitor, ShowProgress};
 use super::outcome::RunOutcome;
 use super::programs::node_program;
 use super::recorder::{Recorder, RecorderOptions};
@@ -84,9 +84,9 @@ pub fn run_with_processes(
     plan: &Plan,
     external: ExternalIo<'_>,
     processes: &mut dyn Processes,
-    shows_progress: bool,
+    progress: Option<ShowProgress>,
 ) -> Result<RunOutcome, RunError> {
-    let mut monitor = Monitor::new(plan, shows_progress);
+    let mut monitor = Monitor::new(plan, progress);
     let mut due = Instant::ZERO;
     let mut check = |now: Instant| {
         if now < due {

@@ -22,7 +22,7 @@ use state::{FinalLogs, SettleEnd, SiteModel, StreamContents};
 
 use super::checking::{FinalState, NoChecker, RunChecker};
 use super::clusters::{self, ClusterSet};
-use super::monitor::Monitor;
+use super::monitor::{Monitor, ShowProgress};
 use super::outcome::RunOutcome;
 use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Conclusion, Evidence, check_run};
@@ -31,7 +31,7 @@ use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, 
 
 /// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens
 /// before the run stops.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy)]
 pub struct RunOptions {
     /// Keeps a trace of all events up to this number.
     pub trace_until: Option<u64>,
@@ -45,8 +45,8 @@ pub struct RunOptions {
     pub branch_point: Option<BranchPoint>,
     /// The wall-clock time after which a run that hardly advances is stopped, so that a livelock cannot hang a suite.
     pub wall_watchdog: Duration,
-    /// Whether a long run shows its progress on standard error.
-    pub shows_progress: bool,
+    /// What shows the progress of a long run, if anything does.
+    pub progress: Option<ShowProgress>,
     /// The time that a node needs to restart, instead of that of the plan's `machine`.
     pub restart_time: Option<Delay>,
     /// Whether Kafka's metrics are sampled.
@@ -63,7 +63,7 @@ impl Default for RunOptions {
             inert_faults: false,
             branch_point: None,
             wall_watchdog,
-            shows_progress: false,
+            progress: None,
             restart_time: None,
             samples_metrics: false,
         }
@@ -126,7 +126,7 @@ pub fn replay(
     options: RunOptions,
     lines: Option<(u64, u64)>,
 ) -> (RunOutcome, Vec<EventLine>) {
-    let mut monitor = Monitor::new(plan, options.shows_progress);
+    let mut monitor = Monitor::new(plan, options.progress);
     run_monitored(plan, setup, options, lines, &mut |now| monitor.check(now))
 }
 
@@ -139,7 +139,7 @@ pub fn simulate_cancellable(
     cancelled: &AtomicBool,
     on_progress: &dyn Fn(Instant),
 ) -> Option<RunOutcome> {
-    let mut monitor = Monitor::new(plan, options.shows_progress);
+    let mut monitor = Monitor::new(plan, options.progress);
     let (outcome, _) = run_monitored(plan, setup, options, None, &mut |now| {
         if cancelled.load(Ordering::Relaxed) {
             return Some(host::EndReason::Failed { message: "the run was cancelled".to_owned() });

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use simulator::metrics::{Metrics, Series};
+
 use super::coverage::{Available, Gaps};
 use super::history::{self, Evaluated, History};
 use super::promtool::{FailedRule, Test};
@@ -9,7 +11,6 @@ use super::rules::Rule;
 use super::scrape::{PHASES, SECOND, Schedule};
 use super::selector::{Labels, NAME};
 use super::{AlertError, AlertRules};
-use crate::metrics::{Metrics, Series};
 
 /// The most scrapes or evaluations in one phase: a day at 15 s. promtool keeps all samples in memory.
 const MAX_STEPS: u64 = 5_760;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use reports::Report;
 use reports::model::{Alert, AlertExpectation, AlertResults, AlertState, Outcome, Verdict};
 use reports::time::rounded_seconds;
+use run::{exit_code, worst_exit_code};
 use scenarios::model::{ExpectedAlert, Micros};
 
 use super::scrape::SECOND;
-use crate::run::{exit_code, worst_exit_code};
 
 /// Returns the result of each expectation, for a run that ended at `end_us`.
 pub fn check(

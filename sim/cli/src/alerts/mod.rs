@@ -30,17 +30,16 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use reports::Report;
-use reports::model::AlertResults;
-use scenarios::model::{ExpectedAlert, Scenario};
-
-use crate::metrics::{Metrics, Naming};
 use harm::Incident;
 use history::Evaluated;
 use promtool::Promtool;
+use reports::Report;
+use reports::model::AlertResults;
 use rules::RuleFile;
 pub use rules::seconds;
+use scenarios::model::{ExpectedAlert, Scenario};
 use scrape::{PHASES, SECOND};
+use simulator::metrics::{Metrics, Naming};
 
 /// The reason why alert rules cannot be evaluated.
 #[derive(Debug, thiserror::Error)]
@@ -118,7 +117,7 @@ impl AlertRules {
         if file.alert_names().is_empty() {
             return Err(invalid("expected at least one alerting rule, found none".to_owned()));
         }
-        let path = crate::report::relative(path, directory);
+        let path = simulator::report::relative(path, directory);
         let digest = reports::digest::of_bytes(text.as_bytes());
         Ok(AlertRules { path, digest, options, file, promtool })
     }
@@ -142,7 +141,7 @@ impl AlertRules {
     }
 
     /// Evaluates the rules on the metrics of a run, and adds the results to its report. An expectation that is not met
-    /// changes the report's outcome. The plan must have been run [without its alerts](crate::report::without_alerts).
+    /// changes the report's outcome. The plan must have been run [without its alerts](simulator::report::without_alerts).
     ///
     /// # Errors
     ///

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
+use simulator::metrics::Series;
 
 use super::AlertError;
 use super::scrape::Schedule;
 use super::selector::{Labels, NAME, Scanner};
-use crate::metrics::Series;
 
 /// Selects the pending and firing alerts, with the time as their value. The series without labels shows that the
 /// evaluation took place.

@@ -1,9 +1,9 @@
 //! Reads a Prometheus rule file, or the `PrometheusRule` resources of the Prometheus Operator.
 
+use real::yaml::{self, items};
 use serde_json::{Value, json};
 
 use super::selector::{Selector, selectors, uses_calendar};
-use crate::yaml::{self, items};
 
 /// An alerting rule or a recording rule.
 #[derive(Debug, Clone)]

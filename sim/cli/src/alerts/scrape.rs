@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use crate::metrics::Series;
+use simulator::metrics::Series;
 
 /// The number of scrape phases that are tried.
 pub const PHASES: u64 = 5;

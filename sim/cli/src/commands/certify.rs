@@ -5,21 +5,23 @@ use std::sync::atomic::Ordering;
 
 use broker::time::Duration;
 use clap::Args;
+use plan::seed::Seed;
 use reports::json::Document;
 use reports::model::Certificate;
-use serde::{Deserialize, Serialize};
-
-use super::args::{Format, Jobs, Selection};
-use super::certificate_line::{LineBuilder, TaskResult};
-use super::screen::Screen;
-use super::sharding::{Conflict, RecordedScenario, Sharding};
-use super::{Exit, Failure, findings, interrupt};
-use crate::explore::{
+use search::certificate_line::{LineBuilder, TaskResult};
+use search::explore::{
     BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, SearchSpace, With, WorkerPool,
 };
-use crate::report::ScenarioSource;
-use crate::seed::Seed;
-use crate::suite::{ShardedCommand, Shards};
+use serde::{Deserialize, Serialize};
+use simulator::report::ScenarioSource;
+use simulator::suite::{ShardedCommand, Shards};
+
+use super::support::args::{Format, Jobs, Selection};
+use super::support::screen::Screen;
+use super::support::sharding::{Conflict, RecordedScenario, Sharding};
+use super::support::{interrupt, search_files, until};
+use super::{Exit, Failure};
+use crate::tool;
 
 const HELP: &str = "\
 Writes a certificate with the worst result of each fault type. Harm \
@@ -108,10 +110,10 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let shard = args.sharding.begin(&args.out, args.jobs, &conflicts)?;
     let (origin, seed) = args.selection.choice()?.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
-    let out = findings::directory(&args.out, &origin);
+    let out = search_files::directory(&args.out, &origin);
     let expected =
         args.expect.as_deref().map(|path| expected_certificate(path, &args.coverage, &out)).transpose()?;
-    let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
+    let budget_us = args.time.as_deref().map(|text| until::duration_us("--time", text)).transpose()?;
     let budget_us = budget_us.map(|budget| budget.saturating_mul(args.jobs.count() as u64));
     let certification = Certification::new(&origin, Seed(seed), &args.coverage, budget_us)?;
     if let Some(shard) = shard {
@@ -124,20 +126,20 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
         let work = |index| certification.run_task(index);
         return shard.run(ShardedCommand::Certify, &parameters, certification.tasks.len(), work, screen);
     }
-    findings::prepare(&out)?;
+    search_files::prepare(&out)?;
     let tried = run_tasks(&certification, args.jobs.count(), &certification.checkpoint(&out))?;
     certification.publish(tried, expected, &out, args.format, screen)
 }
 
 /// Writes and prints the certificate from the results of all shards.
 pub fn merge(shards: &Shards, out: &Path, format: Format, screen: &Screen) -> Result<Exit, Failure> {
-    let Parameters { scenario, seed, coverage, expected } = shards.parameters()?;
+    let Parameters { scenario, seed, coverage, expected } = shards.parameters(&tool())?;
     let origin = scenario.parse()?;
     let certification = Certification::new(&origin, Seed(seed), &coverage, None)?;
     let tried = shards.results(certification.tasks.len())?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
-    let out = findings::directory(out, &origin);
-    findings::prepare(&out)?;
+    let out = search_files::directory(out, &origin);
+    search_files::prepare(&out)?;
     certification.publish(tried, expected, &out, format, screen)
 }
 
@@ -257,7 +259,7 @@ impl<'a> Certification<'a> {
 }
 
 fn parse_duration(option: &str, text: &str) -> Result<Duration, Failure> {
-    match findings::duration_us(option, text)? {
+    match until::duration_us(option, text)? {
         ..1_000 => Err(Failure::new(Exit::Usage, format!("{option} {text}: expected at least 1ms"))),
         us => Ok(Duration::from_micros(us)),
     }
@@ -270,7 +272,7 @@ fn run_tasks(
     checkpoint: &Path,
 ) -> Result<Vec<TaskResult>, Failure> {
     let tasks = &certification.tasks;
-    let mut tried: Vec<TaskResult> = findings::load_checkpoint(checkpoint).unwrap_or_default();
+    let mut tried: Vec<TaskResult> = search_files::load_checkpoint(checkpoint).unwrap_or_default();
     tried.truncate(tasks.len());
     let resumed = tried.len();
     if !tried.is_empty() {
@@ -298,7 +300,7 @@ fn run_tasks(
         return Err(failure);
     }
     let is_unfinished = tried.len() < tasks.len();
-    findings::save_checkpoint(checkpoint, is_unfinished.then_some(&tried))?;
+    search_files::save_checkpoint(checkpoint, is_unfinished.then_some(&tried))?;
     Ok(tried)
 }
 

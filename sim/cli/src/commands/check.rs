@@ -3,14 +3,14 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use anomaly::{self, Anomaly, History};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use reports::model::{HistoryReport, Verdict};
 
-use super::args::Format;
-use super::screen::Screen;
+use super::support::args::Format;
+use super::support::screen::Screen;
 use super::{Exit, Failure};
-use crate::anomaly::{self, Anomaly, History};
 
 const HELP: &str = "\
 Examples:

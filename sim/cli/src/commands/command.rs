@@ -6,12 +6,12 @@ use std::fmt::Write;
 use clap::builder::StyledStr;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use super::screen::{Colour, Screen};
+use super::support::screen::{Colour, Screen};
 use super::{
     Exit, Failure, certify, check, completions, confirm, ctl, drive, explore, init, list, merge, replay, run,
     schema, serve, show, shrink, sql, suite, sweep, test, ui,
 };
-use crate::report::tool;
+use crate::tool;
 
 const ABOUT: &str = "A deterministic simulator of Apache Kafka";
 const LONG_ABOUT: &str = "\

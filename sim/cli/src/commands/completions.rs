@@ -3,7 +3,7 @@
 use clap::Args;
 use clap_complete::Shell;
 
-use super::screen::Screen;
+use super::support::screen::Screen;
 use super::{Exit, Failure, command};
 
 /// The arguments of `completions`.

@@ -5,21 +5,22 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use clap::Args;
-use reports::json::Document;
-use reports::model::{ComparedLimit, MAX_SEEDS, RealRun};
-use reports::write::write_document;
-
-use super::args::{Format, Jobs, Selection};
-use super::progress::Status;
-use super::screen::Screen;
-use super::{Exit, Failure, interrupt, select};
-use crate::confirm::{
+use plan::Plan;
+use real::confirm::{
     ConfirmError, Distribution, Network, RealOptions, Simulations, compare, compare_limits, enter_namespace,
     limits_of, observe, run_on_kafka, scenario_digest, unsupported, without_expectations,
 };
-use crate::plan::Plan;
-use crate::report::ScenarioSource;
-use crate::run::suite::parallel_map;
+use reports::json::Document;
+use reports::model::{ComparedLimit, MAX_SEEDS, RealRun};
+use reports::write::write_document;
+use run::suite::parallel_map;
+use simulator::report::ScenarioSource;
+
+use super::support::args::{Format, Jobs, Selection};
+use super::support::progress::Status;
+use super::support::screen::Screen;
+use super::support::{interrupt, select};
+use super::{Exit, Failure};
 
 const HELP: &str = "\
 Starts the scenario's cluster on this machine, with one JVM for each node, and runs its clients and faults in \
@@ -160,7 +161,7 @@ fn run_real(
     require_release(plan, &kafka.version)?;
     let has_namespaces = !args.loopback && enter_namespace();
     require_support(plan, has_namespaces)?;
-    let out = args.out.join(crate::run::run_key(plan));
+    let out = args.out.join(run::run_key(plan));
     let _lock = lock(&out)?;
     // An earlier result must not stay beside the logs of this run.
     let _ = std::fs::remove_file(out.join(RealRun::FILE_NAME));

@@ -2,11 +2,12 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use serve::control::{ControlClient, ControlError, DEFAULT_ADDRESS};
 
-use super::findings::duration_us;
-use super::screen::Screen;
-use super::{Exit, Failure, select};
-use crate::serve::control::{ControlClient, ControlError, DEFAULT_ADDRESS};
+use super::support::screen::Screen;
+use super::support::select;
+use super::support::until::duration_us;
+use super::{Exit, Failure};
 
 const HELP: &str = "\
 Exits with 2 if a fault has no effect or a condition does not hold in time. `verdict` exits as `serve` would.

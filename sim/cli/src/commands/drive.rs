@@ -6,18 +6,19 @@ use std::sync::atomic::Ordering;
 
 use broker::io::Address;
 use clap::Args;
+use plan::Plan;
+use real::drive::{DriveError, TargetCluster, needs_hook, unsupported_features};
+use real::remote::parse_address;
 use reports::model::Verdict;
 use reports::write::{write_atomically, write_document};
 use scenarios::model::{Micros, PhaseEnd, PhaseKind};
 
-use super::args::Selection;
 use super::check::{VerdictArgs, load};
-use super::command_config::CommandConfig;
-use super::screen::Screen;
-use super::{Exit, Failure, findings, interrupt, select};
-use crate::drive::{DriveError, TargetCluster, needs_hook, unsupported_features};
-use crate::plan::Plan;
-use crate::remote::parse_address;
+use super::support::args::Selection;
+use super::support::command_config::CommandConfig;
+use super::support::screen::Screen;
+use super::support::{interrupt, select, until};
+use super::{Exit, Failure};
 
 const HELP: &str = "\
 Records the history of the clients and checks it for anomalies. Your --on-fault command injects the \
@@ -72,7 +73,8 @@ pub fn drive(args: &DriveArgs, screen: &Screen) -> Result<Exit, Failure> {
         let path = write_atomically(&out, "history.jsonl", &[])?;
         let mut file = File::create(&path).map_err(DriveError::History)?;
         eprintln!("kafkasim: producing to topics {}*; the scenario's broker, network and disk settings do not apply", cluster.prefix);
-        crate::drive::drive(&mut cluster, args.on_fault.as_deref(), &mut file, interrupted)?;
+        let print = |line: &str| eprintln!("kafkasim: {line}");
+        real::drive::drive(&mut cluster, args.on_fault.as_deref(), &mut file, interrupted, &print)?;
         Ok(args.verdict.check(load(&path, false)?, &path))
     });
     if args.keep_topics || report.as_ref().is_ok_and(|report| report.verdict == Verdict::Violation) {
@@ -93,7 +95,7 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
     plan.faults.retain(|_| !args.no_faults);
     if let Some(time) = &args.time {
         plan.phases.retain(|phase| phase.kind == PhaseKind::Run);
-        let length = Micros(findings::duration_us("--time", time)? / plan.phases.len().max(1) as u64);
+        let length = Micros(until::duration_us("--time", time)? / plan.phases.len().max(1) as u64);
         for phase in &mut plan.phases {
             phase.end = PhaseEnd::For { length };
         }

@@ -1,26 +1,30 @@
 //! `kafkasim explore`: searches for failures by injecting short fault sequences. Without a scenario it
 //! runs random scenarios (`explore_random.rs`).
 
+pub(super) mod random;
+
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use clap::Args;
+use plan::seed::Seed;
 use reports::render::counted;
+use search::explore::{BranchMode, Branching, Leaf, SearchSpace, WorkerPool};
+use search::findings::{Findings, Reproduction};
+use search::random_scenarios::Kind;
 use serde::{Deserialize, Serialize};
+use simulator::suite::{ShardedCommand, Shards};
 
-use super::args::{Jobs, Modifiers, RUN_NAME};
-use super::findings::{self, Findings, Reproduction};
-use super::progress::next_line_us;
-use super::screen::Screen;
-use super::select::RunSelector;
-use super::sharding::{Conflict, RecordedScenario, Sharding};
-use super::{Exit, Failure, Stopwatch, explore_random, interrupt};
-use crate::explore::{BranchMode, Branching, Leaf, SearchSpace, WorkerPool};
-use crate::random_scenarios::Kind;
-use crate::seed::Seed;
-use crate::suite::{ShardedCommand, Shards};
+use super::support::args::{Jobs, Modifiers, RUN_NAME};
+use super::support::progress::next_line_us;
+use super::support::screen::Screen;
+use super::support::select::RunSelector;
+use super::support::sharding::{Conflict, RecordedScenario, Sharding};
+use super::support::{interrupt, search_files, until};
+use super::{Exit, Failure, Stopwatch};
+use crate::tool;
 
 const HELP: &str = "\
 With a scenario, searches for data loss by injecting short fault sequences during state transitions; \
@@ -72,7 +76,7 @@ pub struct ExploreArgs {
 
 impl ExploreArgs {
     fn limits(&self, default_runs: u64) -> Result<Limits, Failure> {
-        let time_us = self.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
+        let time_us = self.time.as_deref().map(|text| until::duration_us("--time", text)).transpose()?;
         let runs = self.runs.unwrap_or(if time_us.is_some() { u64::MAX } else { default_runs });
         Ok(Limits { runs, time_us, jobs: self.jobs })
     }
@@ -117,17 +121,14 @@ impl Parameters {
 /// Searches until the run limit, the time limit or Ctrl-C. Saves a scenario file for each distinct
 /// failure. A shard only runs its seeds.
 pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let out = args.out.as_deref().unwrap_or(Path::new(if args.scenario.is_some() {
-        OUT
-    } else {
-        explore_random::OUT
-    }));
+    let out =
+        args.out.as_deref().unwrap_or(Path::new(if args.scenario.is_some() { OUT } else { random::OUT }));
     let shard =
         args.sharding.begin(out, args.jobs, &[args.time.is_some().then_some(Conflict::Time("--runs"))])?;
     let Some(name) = &args.scenario else {
         let first = args.modifiers.seed.unwrap_or(FIRST_SEED);
-        let limits = args.limits(explore_random::RUNS)?;
-        return explore_random::run(args.kind.unwrap_or(Kind::Mixed), first, limits, shard, out, screen);
+        let limits = args.limits(random::RUNS)?;
+        return random::run(args.kind.unwrap_or(Kind::Mixed), first, limits, shard, out, screen);
     };
     let choice = RunSelector::parse(name, &args.modifiers)?;
     let first = choice.seed.unwrap_or(FIRST_SEED);
@@ -142,25 +143,25 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
         let work = |index| walk(&search_space, first, index);
         return shard.run(ShardedCommand::Explore, &parameters, parameters.seeds(), work, screen);
     }
-    let out = findings::directory(out, &origin);
-    findings::prepare(&out)?;
+    let out = search_files::directory(out, &origin);
+    search_files::prepare(&out)?;
     let checkpoint = out.join(format!("interrupted-{}-{first}.json", search_space.id()));
     let mut search = Search::resume(&checkpoint).unwrap_or_else(Search::new);
     let is_interrupted = search.run(&search_space, limits, first, &out, screen)?;
-    findings::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
+    search_files::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
     search.publish(is_interrupted, screen)
 }
 
 /// Records the seeds of all shards up to the run limit, and prints the result.
 pub fn merge(shards: &Shards, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
-    let parameters: Parameters = shards.parameters()?;
+    let parameters: Parameters = shards.parameters(&tool())?;
     let seeds: Vec<Vec<Leaf>> = shards.results(parameters.seeds())?;
     let Parameters { scenario, first, runs } = parameters;
     let origin = scenario.parse()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;
-    let out = findings::directory(out, &origin);
-    findings::prepare(&out)?;
+    let out = search_files::directory(out, &origin);
+    search_files::prepare(&out)?;
     let mut search = Search::new();
     for leaves in seeds {
         search.record(&leaves, &search_space, first, &out, screen)?;
@@ -203,7 +204,7 @@ impl Search {
 
     /// Loads the search that an interrupted command saved, if there is one.
     fn resume(checkpoint: &Path) -> Option<Search> {
-        let search: Search = findings::load_checkpoint(checkpoint)?;
+        let search: Search = search_files::load_checkpoint(checkpoint)?;
         eprintln!("kafkasim: resuming after {} runs, from {}", search.found.runs, checkpoint.display());
         Some(search)
     }
@@ -251,7 +252,8 @@ impl Search {
     /// Prints the summary and returns the exit code.
     fn publish(&self, is_interrupted: bool, screen: &Screen) -> Result<Exit, Failure> {
         screen.print(&self.found.to_string())?;
-        Ok(if is_interrupted { self.found.exit().and(Exit::Interrupted) } else { self.found.exit() })
+        let exit = Exit::from(self.found.outcome());
+        Ok(if is_interrupted { exit.and(Exit::Interrupted) } else { exit })
     }
 
     /// Returns a progress line. The arguments are the time and the number of states at the previous line.
@@ -289,7 +291,7 @@ impl Search {
             let find = leaf
                 .problem
                 .as_ref()
-                .filter(|find| find.check != crate::random_scenarios::Problem::UNACCEPTED);
+                .filter(|find| find.check != search::random_scenarios::Problem::UNACCEPTED);
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(leaf.verdict, find, &leaf.labeled, path);
             let reproduction = || Reproduction {
@@ -300,7 +302,7 @@ impl Search {
             if let Some(find) = find
                 && novelty.has_new_failure
             {
-                reproduction().save_failure(out, find, screen)?;
+                search_files::save_failure(&reproduction(), out, find, screen)?;
             } else if novelty.has_new_anomaly {
                 reproduction().save(out, &leaf.labeled.join("; "))?;
             }

@@ -4,21 +4,24 @@ use std::path::{Path, PathBuf};
 
 use broker::io::Address;
 use clap::Args;
-use reports::write::write_atomically;
-use reports::{Report, render};
-
-use super::command_config::CommandConfig;
-use super::screen::Screen;
-use super::{Exit, Failure, select};
-use crate::init::{
+use plan::Plan;
+use real::init::{
     ClusterDescription, FileSelection, ImportError, assume_nodes, fault_variants, from_cluster, from_files,
     scenario,
 };
-use crate::language::LANGUAGE;
-use crate::plan::Plan;
-use crate::remote::parse_address;
-use crate::report::{ScenarioSource, report};
-use crate::run::{RunOptions, RunSetup, simulate_and_explain};
+use real::remote::parse_address;
+use reports::write::write_atomically;
+use reports::{Report, render};
+use run::RunOptions;
+use simulator::Simulation;
+use simulator::language::LANGUAGE;
+use simulator::report::ScenarioSource;
+
+use super::support::command_config::CommandConfig;
+use super::support::screen::Screen;
+use super::support::{run_progress, select};
+use super::{Exit, Failure};
+use crate::tool;
 
 /// The seed of the run without faults, which is also the default of `run`.
 const SEED: u64 = 1;
@@ -119,14 +122,14 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
 /// Parses and plans the scenario, as `run` will.
 fn load(file: &str, text: &str) -> Result<(ScenarioSource, Plan), Failure> {
     let parsed = LANGUAGE.parse(file, text).map_err(|report| Failure::diagnostics(vec![report]))?;
-    let source = ScenarioSource { parsed, path: file.to_owned(), until: None };
+    let source = ScenarioSource { parsed, path: file.to_owned(), until: None, tool: tool() };
     let plan = select::plan(&source, SEED)?;
     Ok((source, plan))
 }
 
 fn run(source: &ScenarioSource, plan: &Plan) -> Report {
-    let options = RunOptions { shows_progress: true, ..RunOptions::default() };
-    report(&simulate_and_explain(plan, &RunSetup::kafka(), options), source)
+    let options = RunOptions { progress: Some(run_progress::view), ..RunOptions::default() };
+    Simulation::of_plan(source, plan, options).report
 }
 
 fn description(args: &InitArgs) -> Result<ClusterDescription, Failure> {

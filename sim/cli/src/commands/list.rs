@@ -2,21 +2,22 @@
 
 use broker::collections::btree_map;
 use broker::defects::Defect;
+use checks::{CHECKS, Cause, CheckKind};
 use clap::{Args, ValueEnum};
+use engine::client::StreamsConfig;
+use engine::nemesis::POINTS;
 use scenarios::catalogue::{ConfigSpec, Effect, Section};
 use scenarios::model::ExpectedVerdict;
 use scenarios::shipped::ScenarioFile;
 use scenarios::{Overrides, names};
 use serde::Serialize;
+use simulator::language::LANGUAGE;
 
-use super::args::Format;
-use super::differences::{self, Difference};
-use super::screen::Screen;
-use super::{Exit, Failure, built_in, regress, select};
-use crate::checks::{CHECKS, Cause, CheckKind};
-use crate::client::StreamsConfig;
-use crate::language::LANGUAGE;
-use crate::nemesis::POINTS;
+use super::support::args::Format;
+use super::support::differences::{self, Difference};
+use super::support::screen::Screen;
+use super::support::{built_in, regress, select};
+use super::{Exit, Failure};
 
 const HELP: &str = "\
 Examples:
@@ -273,7 +274,7 @@ pub(super) struct CheckRow {
 }
 
 pub(super) fn check_rows() -> Vec<CheckRow> {
-    let row = |row: &crate::checks::CheckDefinition| CheckRow {
+    let row = |row: &checks::CheckDefinition| CheckRow {
         name: row.name,
         kind: match row.kind {
             CheckKind::State => "state",

@@ -5,13 +5,13 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use simulator::suite::{Merged, ShardedCommand, Shards, Times};
 
-use super::args::{Format, PageArgs};
-use super::publish::{self, Publish};
-use super::screen::Screen;
+use super::support::args::{Format, PageArgs};
+use super::support::publish::{self, Publish};
+use super::support::screen::Screen;
 use super::sweep::TableFormat;
-use super::{Exit, Failure, certify, explore, explore_random, sweep};
-use crate::suite::{Merged, ShardedCommand, Shards, Times};
+use super::{Exit, Failure, certify, explore, sweep};
 
 const HELP: &str = "\
 Combines the shards of `suite`, `certify`, `explore` or `sweep`. The output, the files and the exit code are \
@@ -86,7 +86,7 @@ pub fn merge(args: &MergeArgs, screen: &Screen) -> Result<Exit, Failure> {
         ShardedCommand::Certify => certify::merge(&shards, args.out(certify::OUT), publish.format, screen),
         ShardedCommand::Explore => explore::merge(&shards, args.out(explore::OUT), screen),
         ShardedCommand::RandomScenarios => {
-            explore_random::merge(&shards, args.out(explore_random::OUT), screen)
+            explore::random::merge(&shards, args.out(explore::random::OUT), screen)
         }
         ShardedCommand::Sweep => sweep::merge(&shards, args.out(sweep::OUT), args.format, &args.page, screen),
     }

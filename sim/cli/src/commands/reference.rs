@@ -7,7 +7,8 @@ use scenarios::catalogue::Effect;
 use scenarios::model::{ClientBehaviour, ClientLibrary, CommitPoint, Heartbeats, RetryUnit};
 
 use super::command::{self, GROUPS};
-use super::{Exit, differences, list};
+use super::support::differences;
+use super::{Exit, list};
 
 const UPDATE: &str = "UPDATE_SCHEMAS=1 cargo test -p kafkasim --lib reference_pages";
 
@@ -23,7 +24,7 @@ fn the_reference_pages_are_current() {
         ("configs", configs()),
         ("differences", differences()),
         ("limits", limits()),
-        ("metrics", METRICS.to_owned() + &crate::metrics::reference()),
+        ("metrics", METRICS.to_owned() + &simulator::metrics::reference()),
         ("releases", releases()),
         ("client-errors", client_errors()),
         ("client-libraries", client_libraries(&dir)),
@@ -321,7 +322,7 @@ fn checks() -> String {
 }
 
 fn causes() -> String {
-    let rows = crate::checks::Cause::situations()
+    let rows = checks::Cause::situations()
         .into_iter()
         .map(|row| [&code(row.kind.name()), row.recorded_when, row.source].map(str::to_owned));
     "# Causes\n\nA cause is a label on harm: the behaviour of Kafka that brought it about. See\n\
@@ -329,7 +330,7 @@ fn causes() -> String {
         .to_owned()
         + &table(["cause", "recorded when", "source"], rows)
         + "\n## Limits\n\nThese scopes are wider than the harm. A bug inside one of them is reported with that cause.\n\n- "
-        + &crate::checks::Cause::limits().join("\n- ")
+        + &checks::Cause::limits().join("\n- ")
         + "\n"
 }
 

@@ -1,15 +1,19 @@
 //! `kafkasim replay`: repeats a run from its report, or from a scenario and a seed. It writes no report.
 
+mod cluster_state;
+
 use std::path::PathBuf;
 
 use clap::Args;
 use reports::Report;
+use run::{RunOptions, Until};
+use simulator::Simulation;
+use simulator::report::{TraceLevel, TracePrinter};
 
-use super::args::{Format, PageArgs, RunSource};
-use super::screen::Screen;
-use super::{Exit, Failure, batch, cluster_state, page, select, source, until};
-use crate::report::{TraceLevel, TracePrinter, report};
-use crate::run::{RunOptions, RunSetup, Until, simulate_and_explain};
+use super::support::args::{Format, PageArgs, RunSource};
+use super::support::screen::Screen;
+use super::support::{batch, page, select, source, until};
+use super::{Exit, Failure};
 
 const HELP: &str = "\
 Examples:
@@ -69,8 +73,8 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         samples_metrics: args.page.html.is_some(),
         ..RunOptions::default()
     };
-    let outcome = simulate_and_explain(&plan, &RunSetup::kafka(), options);
-    let mut new = batch::verify_consistency(report(&outcome, &origin));
+    let Simulation { report, outcome, .. } = Simulation::of_plan(&origin, &plan, options);
+    let mut new = batch::verify_consistency(report);
     if args.until.is_none()
         && let Some(old) = &old
     {

@@ -9,21 +9,23 @@ use clap::Args;
 use reports::json::Document;
 use reports::page::Recording;
 use reports::{Report, render, write};
+use run::RunOptions;
+use run::suite::parallel_map;
+use simulator::metrics::{Metrics, open_metrics};
+use simulator::remedies::Suggestion;
+use simulator::report::{Reruns, ScenarioSource};
+use simulator::suite::{SuiteHeader, keys_digest};
+use simulator::worst_seed::{FurtherSeeds, SeedRun, first_round_size, worst_report};
 
-use super::alerts::AlertArgs;
-use super::args::{Format, Jobs, MetricArgs, PageArgs, SeedRange, Selection};
-use super::batch::{self, Batch, Item, RunResult};
-use super::progress::Status;
-use super::publish::Publish;
-use super::screen::Screen;
-use super::{Exit, Failure, impact, interrupt, page, until};
-use crate::metrics::{Metrics, open_metrics};
-use crate::remedies::Suggestion;
-use crate::report::{Reruns, ScenarioSource, tool};
-use crate::run::RunOptions;
-use crate::run::suite::parallel_map;
-use crate::suite::{SuiteHeader, keys_digest};
-use crate::worst_seed::{FurtherSeeds, SeedRun, first_round_size, worst_report};
+use super::support::alerts::AlertArgs;
+use super::support::args::{Format, Jobs, MetricArgs, PageArgs, SeedRange, Selection};
+use super::support::batch::{self, Batch, Item, RunResult};
+use super::support::progress::Status;
+use super::support::publish::Publish;
+use super::support::screen::Screen;
+use super::support::{impact, interrupt, page, run_progress, until};
+use super::{Exit, Failure};
+use crate::tool;
 
 const HELP: &str = "\
 Without a seed, it runs up to ten seeds, fewer if they are long, and shows the worst run. The exit code is that of \
@@ -96,7 +98,7 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let options = RunOptions {
         until: stop,
         inert_faults: args.inert_faults,
-        shows_progress: args.seeds.is_none(),
+        progress: args.seeds.is_none().then_some(run_progress::view),
         trace_until: has_page.then_some(u64::MAX),
         samples_metrics: has_page || args.metrics.is_some() || rules.is_some(),
         ..RunOptions::default()
@@ -188,7 +190,7 @@ fn worst_run(
 ) -> Result<ShownRun, Failure> {
     // A trace takes much memory, so these runs record only what their verdicts need.
     let options = RunOptions {
-        shows_progress: false,
+        progress: None,
         trace_until: None,
         samples_metrics: batch.alerts.is_some(),
         ..batch.options

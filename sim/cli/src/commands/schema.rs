@@ -1,10 +1,10 @@
 //! `kafkasim schema`: prints a JSON Schema.
 
 use clap::{Args, ValueEnum};
+use simulator::language::LANGUAGE;
 
-use super::screen::Screen;
+use super::support::screen::Screen;
 use super::{Exit, Failure};
-use crate::language::LANGUAGE;
 
 /// The arguments of `schema`.
 #[derive(Debug, Args)]

@@ -1,25 +1,29 @@
 //! `kafkasim serve`: serves a simulated cluster to real Kafka clients until Ctrl-C.
 
+mod security;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use plan::Plan;
+use run::RunOutcome;
 use scenarios::{Overrides, Parsed};
+use security::SecurityArgs;
+use serve::control::{self, ControlOptions};
+use serve::{DEFAULT_SCENARIO, Security, ServeOptions, ServedCluster, remove_latency};
+use simulator::language::SERVED_LANGUAGE;
+use simulator::report::{ScenarioSource, report};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use super::args::{MetricArgs, Modifiers, PageArgs, RUN_NAME};
-use super::batch::verify_consistency;
-use super::screen::Screen;
-use super::security::SecurityArgs;
-use super::select::RunSelector;
-use super::{Exit, Failure, page, select};
-use crate::language::SERVED_LANGUAGE;
-use crate::plan::Plan;
-use crate::report::{ScenarioSource, report};
-use crate::run::RunOutcome;
-use crate::serve::control::{self, ControlOptions};
-use crate::serve::{DEFAULT_SCENARIO, Security, ServeOptions, ServedCluster, remove_latency};
+use super::support::args::{MetricArgs, Modifiers, PageArgs, RUN_NAME};
+use super::support::batch::verify_consistency;
+use super::support::screen::Screen;
+use super::support::select::RunSelector;
+use super::support::{page, select};
+use super::{Exit, Failure};
+use crate::tool;
 
 const HELP: &str = "\
 Prints bootstrap.servers when the brokers and the declared topics are ready; the times of faults count from then. \
@@ -211,8 +215,8 @@ fn origin(args: &ServeArgs) -> Result<(ScenarioSource, u64), Failure> {
         return RunSelector { set, ..RunSelector::parse(scenario, &args.modifiers)? }
             .load_in(&SERVED_LANGUAGE);
     }
-    let origin = ScenarioSource::new(default_scenario(&set)?, &select::directory()?);
-    let seed = select::default_seed(&origin);
+    let origin = ScenarioSource::new(default_scenario(&set)?, &select::directory()?, tool());
+    let seed = origin.default_seed();
     Ok((origin, seed))
 }
 

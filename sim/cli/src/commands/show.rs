@@ -5,8 +5,9 @@ use std::path::Path;
 use clap::Args;
 use scenarios::shipped;
 
-use super::screen::Screen;
-use super::{Exit, Failure, built_in, select};
+use super::support::screen::Screen;
+use super::support::{built_in, select};
+use super::{Exit, Failure};
 
 /// The name and the text of the alert rules for the shipped incidents.
 const ALERT_RULES: (&str, &str) =
@@ -31,7 +32,7 @@ pub fn show(args: &ShowArgs, screen: &Screen) -> Result<Exit, Failure> {
     if name == ALERT_RULES.0 {
         return screen.print(ALERT_RULES.1);
     }
-    if let Some(text) = crate::random_scenarios::file_named(name) {
+    if let Some(text) = search::random_scenarios::file_named(name) {
         return screen.print(&text);
     }
     let path = match built_in::text(Path::new(name)) {

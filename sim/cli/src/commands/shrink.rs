@@ -5,14 +5,14 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use reports::render::{counted, headline};
+use simulator::shrink::{Shrinker, Size};
 
-use super::Stopwatch;
-use super::args::SymptomArgs;
-use super::progress::Status;
-use super::screen::Screen;
-use super::source::FailingRun;
-use super::{Exit, Failure, findings, interrupt, page, regress};
-use crate::shrink::{Shrinker, Size};
+use super::support::args::SymptomArgs;
+use super::support::progress::Status;
+use super::support::screen::Screen;
+use super::support::source::FailingRun;
+use super::support::{interrupt, page, regress, until};
+use super::{Exit, Failure, Stopwatch};
 
 const HELP: &str = "\
 Removes parts of the scenario for as long as the same failure still occurs. Replication factors, \
@@ -79,7 +79,7 @@ pub fn minimize(
     budget: &ShrinkBudget,
     screen: &Screen,
 ) -> Result<(Shrinker, PathBuf, Exit), Failure> {
-    let limit_us = budget.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
+    let limit_us = budget.time.as_deref().map(|text| until::duration_us("--time", text)).transpose()?;
     let clock = Stopwatch::start();
     let interrupted = interrupt::listen();
     let status = Status::start();

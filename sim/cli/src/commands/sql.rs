@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use broker::collections::{VecMap, sort_by_key};
 use clap::Args;
 use scenarios::Report;
+use simulator::language::sql_diagnostic;
 use streams::format::{Encoding, RawRecord, Schema, cells, json};
 use streams::{Column, Driver, Record, Relation, Script, TopicId, Topology, Type};
 
-use super::args::Format;
-use super::screen::Screen;
+use super::support::args::Format;
+use super::support::screen::Screen;
 use super::{Exit, Failure};
-use crate::language::sql_diagnostic;
 
 const HELP: &str = "\
 Evaluates the statements as Kafka Streams would.

@@ -5,25 +5,27 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{FailureDetails, Shard};
+use run::RunOptions;
 use scenarios::shipped::ScenarioFile;
 use scenarios::{Diagnostic, Overrides, Severity};
-
-use super::alerts::{self, AlertArgs};
-use super::args::{Jobs, MetricArgs, SeedRange};
-use super::batch::{Batch, Item};
-use super::publish::Publish;
-use super::screen::Screen;
-use super::sharding::{COUNT_MAX, parse_shard};
-use super::{Exit, Failure, interrupt, regress, select};
-use crate::alerts::AlertRules;
-use crate::plan::Plan;
-use crate::report::ScenarioSource;
-use crate::run::RunOptions;
-use crate::seed::Seed;
-use crate::suite::{
+use simulator::report::ScenarioSource;
+use simulator::suite::{
     Entry, Journal, PreviousResults, ShardAssignment, Times, build, remove_journal_if_complete,
 };
+
+use super::support::alerts::{self, AlertArgs};
+use super::support::args::{Jobs, MetricArgs, SeedRange};
+use super::support::batch::{Batch, Item};
+use super::support::publish::Publish;
+use super::support::screen::Screen;
+use super::support::sharding::{COUNT_MAX, parse_shard};
+use super::support::{interrupt, regress, select};
+use super::{Exit, Failure};
+use crate::alerts::AlertRules;
+use crate::tool;
 
 const HELP: &str = "\
 An interrupted or killed suite resumes when you repeat the command.
@@ -173,7 +175,7 @@ fn assignment(
         return Err(Failure::new(Exit::Usage, message));
     }
     let with_seeds = |origin: Arc<ScenarioSource>| {
-        let default_seed = select::default_seed(&origin);
+        let default_seed = origin.default_seed();
         (origin, args.seeds.map_or(default_seed..=default_seed, SeedRange::seeds))
     };
     let scenarios: Vec<_> = origins.into_iter().map(with_seeds).collect();
@@ -181,7 +183,7 @@ fn assignment(
     if let Some(rules) = rules {
         options += &format!("{} {}", alerts::arguments(rules), rules.digest);
     }
-    Ok(ShardAssignment::new(&scenarios, &build()?, &options, args.shard, times))
+    Ok(ShardAssignment::new(&scenarios, tool(), &build()?, &options, args.shard, times))
 }
 
 /// Returns the results that can be reused, and the runs that remain.
@@ -266,11 +268,13 @@ fn origins(
                 }
                 for variant in &parsed.scenario.variants {
                     match parsed.apply_variant(&variant.name) {
-                        Ok(changed) => origins.push(Arc::new(ScenarioSource::new(changed, &directory))),
+                        Ok(changed) => {
+                            origins.push(Arc::new(ScenarioSource::new(changed, &directory, tool())))
+                        }
                         Err(report) => errors.push(report),
                     }
                 }
-                origins.push(Arc::new(ScenarioSource::new(parsed, &directory)));
+                origins.push(Arc::new(ScenarioSource::new(parsed, &directory, tool())));
             }
         }
     }
@@ -294,7 +298,7 @@ fn origins(
 
 /// Returns the error of a scenario that has no plan for its first seed.
 fn plan_error(origin: &ScenarioSource, args: &SuiteArgs) -> Option<scenarios::Report> {
-    let seed = args.seeds.map_or(select::default_seed(origin), |seeds| seeds.first);
+    let seed = args.seeds.map_or(origin.default_seed(), |seeds| seeds.first);
     let parsed = &origin.parsed;
     let error = Plan::build(parsed, Seed(seed)).err()?;
     let mut diagnostic = Diagnostic::error("scn::no_plan", error.to_string());

@@ -5,19 +5,20 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use reports::{render, write};
+use run::suite::parallel_map;
 use serde::{Deserialize, Serialize};
+use simulator::report::ScenarioSource;
+use simulator::suite::{ShardedCommand, Shards};
+use simulator::sweep::{Grid, Sample, axes};
 
-use super::Stopwatch;
-use super::args::{Jobs, Modifiers, PageArgs, SeedRange};
-use super::progress::Progress;
-use super::screen::Screen;
-use super::select::RunSelector;
-use super::sharding::{Conflict, RecordedScenario, Sharding};
-use super::{Exit, Failure, batch, findings, interrupt, page, select};
-use crate::report::ScenarioSource;
-use crate::run::suite::parallel_map;
-use crate::suite::{ShardedCommand, Shards};
-use crate::sweep::{Grid, Sample, axes};
+use super::support::args::{Jobs, Modifiers, PageArgs, SeedRange};
+use super::support::progress::Progress;
+use super::support::screen::Screen;
+use super::support::select::RunSelector;
+use super::support::sharding::{Conflict, RecordedScenario, Sharding};
+use super::support::{batch, interrupt, page, search_files, select, until};
+use super::{Exit, Failure, Stopwatch};
+use crate::tool;
 
 const HELP: &str = "\
 Runs every combination of the values with the same seeds, and marks the combinations that another one \
@@ -111,7 +112,7 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
         args.page.html.is_some().then_some(Conflict::Output("--html")),
     ];
     let shard = args.sharding.begin(&args.out, args.jobs, &conflicts)?;
-    let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
+    let budget_us = args.time.as_deref().map(|text| until::duration_us("--time", text)).transpose()?;
     let modifiers = Modifiers { variant: args.variant.clone(), ..Modifiers::default() };
     let choice = RunSelector::parse(&args.scenario, &modifiers)?;
     if args.seeds.is_some() {
@@ -131,7 +132,7 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
         return shard.run(ShardedCommand::Sweep, &parameters, grid.runs(), work, screen);
     }
     page::validate_output("--html", args.page.html.as_deref())?;
-    findings::prepare(&args.out.join(&scenario.name))?;
+    search_files::prepare(&args.out.join(&scenario.name))?;
     let (samples, stop) = run(&grid, args.jobs.count(), budget_us);
     Ok(publish(&base, grid, &samples, &args.out, args.format, &args.page, screen)?.and(stop))
 }
@@ -144,7 +145,7 @@ pub fn merge(
     page_args: &PageArgs,
     screen: &Screen,
 ) -> Result<Exit, Failure> {
-    let parameters: Parameters = shards.parameters()?;
+    let parameters: Parameters = shards.parameters(&tool())?;
     let base = parameters.scenario.parse()?;
     let grid = parameters.grid(&base)?;
     let samples: Vec<Sample> = shards.results(grid.runs())?;

@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use scenarios::model::OutputGuarantee;
 
-use super::args::{Format, Modifiers, PageArgs, RUN_NAME, SeedRange};
+use super::support::args::{Format, Modifiers, PageArgs, RUN_NAME, SeedRange};
 
 const HELP: &str = "\
 Each instance of the command gets KAFKA_BOOTSTRAP_SERVERS, KAFKASIM_INSTANCE (its name) and KAFKASIM_URL (the URL of the \
@@ -65,7 +65,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     speed: Option<u32>,
     /// Write the report, the page and the output of the instances to `<DIR>/<scenario>[@variant]/seed-<N>/`.
-    #[arg(long, value_name = "DIR", default_value = super::publish::OUT)]
+    #[arg(long, value_name = "DIR", default_value = super::support::publish::OUT)]
     out: PathBuf,
     /// The output format.
     #[arg(long, value_enum, default_value_t = Format::Human)]
@@ -92,7 +92,7 @@ pub use linux::test;
 
 /// Fails, because the processes are watched through Linux's `/proc`.
 #[cfg(not(target_os = "linux"))]
-pub fn test(_: &TestArgs, _: &super::screen::Screen) -> Result<super::Exit, super::Failure> {
+pub fn test(_: &TestArgs, _: &super::support::screen::Screen) -> Result<super::Exit, super::Failure> {
     let message = "`test` needs Linux: run it in a container, or use `kafkasim serve --control`";
     Err(super::Failure::new(super::Exit::Usage, message))
 }

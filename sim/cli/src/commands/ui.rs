@@ -4,10 +4,11 @@ use std::path::Path;
 
 use clap::Args;
 
-use super::args::{Modifiers, RUN_NAME};
-use super::screen::Screen;
-use super::select::{self, RunSelector};
-use super::{Exit, Failure, built_in, page};
+use super::support::args::{Modifiers, RUN_NAME};
+use super::support::screen::Screen;
+use super::support::select::{self, RunSelector};
+use super::support::{built_in, page};
+use super::{Exit, Failure};
 use crate::console::Stream;
 use crate::ui::{Action, Document, Example, QUESTIONS, Server, Source, Start};
 

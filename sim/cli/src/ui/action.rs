@@ -3,9 +3,9 @@
 use scenarios::draft::{Draft, DraftValue};
 use scenarios::{Diagnostic, Overrides};
 use serde::{Deserialize, Serialize};
+use simulator::language::LANGUAGE;
 
 use super::patch::patch;
-use crate::language::LANGUAGE;
 
 /// The keys that say when a fault fires once, other than `at`.
 const OTHER_TRIGGER_KEYS: [&str; 5] = ["when", "on", "after", "within", "phase"];

@@ -3,10 +3,10 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use real::init::{FileSelection, ImportError, assume_nodes, from_files, scenario};
 use serde::{Deserialize, Serialize};
 
 use super::{Action, action};
-use crate::init::{FileSelection, ImportError, assume_nodes, from_files, scenario};
 
 /// The shipped scenarios of the start screen, each with the question that it answers.
 pub const QUESTIONS: [(&str, &str); 12] = [

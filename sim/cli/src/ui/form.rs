@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use plan::{HostId, HostKind, Plan};
 use scenarios::catalogue::Section;
 use scenarios::draft::{Draft, Part};
 use scenarios::model::{ClientLibrary, Scenario, Target, Trigger};
 use serde::Serialize;
+use simulator::language::LANGUAGE;
+use simulator::remedies::clients::tables as client_tables;
+use simulator::remedies::cluster::ClusterTables;
 
 use super::action::FaultKind;
-use crate::language::LANGUAGE;
-use crate::plan::{HostId, HostKind, Plan};
-use crate::remedies::clients::tables as client_tables;
-use crate::remedies::cluster::ClusterTables;
 
 /// The kinds of configs that the page can add.
 pub(super) const SECTIONS: [Section; 9] = [

@@ -310,9 +310,9 @@ fn normalize_spaces(item: &mut Item) {
 #[cfg(test)]
 mod tests {
     use scenarios::Overrides;
+    use simulator::language::LANGUAGE;
 
     use super::*;
-    use crate::language::LANGUAGE;
 
     fn patched(text: &str, edit: impl FnOnce(&mut Draft)) -> String {
         let before = Draft::parse(text).unwrap();

@@ -4,24 +4,25 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use broker::time::Instant;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::Report;
 use reports::model::ChangeStatus;
 use reports::page::{Advice, Headline, RunData};
+use run::{RunOptions, RunOutcome, RunSetup, planned_length, simulate_cancellable};
 use scenarios::draft::Draft;
 use scenarios::{Diagnostic, Severity};
 use serde::{Deserialize, Serialize};
+use simulator::language::LANGUAGE;
+use simulator::remedies::{Change, Suggestion};
+use simulator::report::{RerunEvent, Reruns, ScenarioSource, report_with_suggestions};
+use simulator::suite;
+use simulator::worst_seed::{FurtherSeeds, SeedRun, worst_report};
 
 use super::Document;
 use super::form::Form;
 use super::patch::patch;
-use crate::language::LANGUAGE;
-use crate::plan::Plan;
-use crate::remedies::{Change, Suggestion};
-use crate::report::{RerunEvent, Reruns, ScenarioSource, report_with_suggestions};
-use crate::run::{RunOptions, RunOutcome, RunSetup, planned_length, simulate_cancellable};
-use crate::seed::Seed;
-use crate::suite;
-use crate::worst_seed::{FurtherSeeds, SeedRun, worst_report};
+use crate::tool;
 
 /// What to run.
 #[derive(Deserialize)]
@@ -93,7 +94,7 @@ pub(super) fn run(request: &Request, cancelled: &AtomicBool, send: &(dyn Fn(Even
         Err(message) => return send(Event::Failed { message }),
     };
     let mut report = first.report.clone();
-    let recording = crate::page::recording(&outcome).unwrap_or_default();
+    let recording = simulator::page::recording(&outcome).unwrap_or_default();
     send(Event::Result { run: Box::new(RunData::new(&report, &recording, &origin.parsed.scenario.about)) });
     drop((outcome, recording));
 
@@ -167,7 +168,7 @@ fn load(name: &str, text: &str) -> Result<(ScenarioSource, Plan), scenarios::Rep
         let labels: Vec<_> = error.span().map(|span| (span, String::new())).into_iter().collect();
         invalid(Diagnostic { labels, ..Diagnostic::error("scn::plan", error.to_string()) })
     })?;
-    Ok((ScenarioSource { parsed, path: name.to_owned(), until: None }, plan))
+    Ok((ScenarioSource { parsed, path: name.to_owned(), until: None, tool: tool() }, plan))
 }
 
 fn by_line(report: &scenarios::Report) -> Vec<LineDiagnostic> {

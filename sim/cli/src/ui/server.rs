@@ -33,12 +33,12 @@ use scenarios::catalogue::{Effect, Section};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use serve::http::{self, Reply, Text, Token};
+use simulator::language::LANGUAGE;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::{Action, Example, Source, action, documents, run};
-use crate::http::{self, Reply, Text, Token};
-use crate::language::LANGUAGE;
 
 const SCRIPTS: [&str; 5] = [
     include_str!("start.js"),

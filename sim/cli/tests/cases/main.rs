@@ -9,19 +9,19 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use allocator as _;
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::{Reruns, ScenarioSource, report_with_suggestions};
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use budget::Budget;
+use kafkasim::tool;
 use libtest_mimic::{Arguments, Failed, Trial};
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::CauseKind;
 use reports::render::{self, Style};
+use run::{RunOptions, RunSetup, simulate};
 use scenarios::Overrides;
 use scenarios::model::ExpectedVerdict;
 use scenarios::shipped::{self, ScenarioFile};
-
-use budget::Budget;
+use simulator::language::LANGUAGE;
+use simulator::report::{Reruns, ScenarioSource, report_with_suggestions};
 
 /// The fields that only reruns fill in. A case that expects one gets up to [`RERUNS`] of them.
 const RERUN_FIELDS: [&str; 2] = ["status", "reductions"];
@@ -100,7 +100,7 @@ impl Case {
             LANGUAGE.load_with(&self.path, &Overrides { variant: self.variant.clone(), set: Vec::new() })?;
         let plan = Plan::build(&parsed, Seed(parsed.scenario.seed.unwrap_or(1)))?;
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
-        let origin = ScenarioSource::new(parsed, root());
+        let origin = ScenarioSource::new(parsed, root(), tool());
         let (mut report, suggestions) = report_with_suggestions(&outcome, &origin);
         if self.expectations.iter().any(|(_, line)| RERUN_FIELDS.iter().any(|field| line.contains(field))) {
             Reruns {

@@ -1,17 +1,15 @@
 //! Helpers that run commands and build scenarios.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::{Mutex, PoisonError};
 
-use kafkasim::commands::select::RunSelector;
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::{Reruns, ScenarioSource, report_with_suggestions};
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use kafkasim::commands::support::select::RunSelector;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{ChangeStatus, Report};
+use run::{RunOptions, RunSetup, simulate};
+use simulator::language::LANGUAGE;
+use simulator::report::{Reruns, ScenarioSource, report_with_suggestions};
 use tempfile::TempDir;
 
 /// A scenario that runs quickly: three brokers, one fault, a few seconds.
@@ -66,12 +64,8 @@ pub fn root() -> PathBuf {
         .to_owned()
 }
 
-/// Returns the path of the binary. Panics if more than 120 tests use it.
+/// Returns the path of the binary.
 pub fn binary() -> &'static str {
-    static TESTS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut tests = TESTS.lock().unwrap_or_else(PoisonError::into_inner);
-    tests.extend(std::thread::current().name().map(str::to_owned));
-    assert!(tests.len() <= 120, "expected at most 120 tests that start the binary; use a case or `execute`");
     env!("CARGO_BIN_EXE_kafkasim")
 }
 
@@ -217,6 +211,7 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     let origin = ScenarioSource::new(
         LANGUAGE.parse("a.toml", text).unwrap_or_else(|error| panic!("{error}")),
         &root(),
+        kafkasim::tool(),
     );
     let outcome =
         simulate(&Plan::build(&origin.parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default());

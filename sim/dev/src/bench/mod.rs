@@ -18,9 +18,8 @@ use std::path::Path;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use kafkasim::commands::screen::Screen;
+use kafkasim::commands::support::screen::Screen;
 use kafkasim::commands::{Exit, Failure};
-
 use rows::ROWS;
 
 const HELP: &str = "\

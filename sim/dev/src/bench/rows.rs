@@ -54,8 +54,9 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use clap::{CommandFactory, FromArgMatches};
-    use kafkasim::commands::args::Selection;
-    use kafkasim::commands::{Cli, Failure, select};
+    use kafkasim::commands::support::args::Selection;
+    use kafkasim::commands::support::select;
+    use kafkasim::commands::{Cli, Failure};
     use kafkasim::console::capture;
 
     use super::*;

@@ -9,13 +9,12 @@ use std::ops::Range;
 use broker::collections::sort;
 use broker::time::Duration;
 use broker::trace::{Observation, TransactionState};
-
-use kafkasim::checks::CheckResults;
-use kafkasim::plan::Plan;
-use kafkasim::random_scenarios::labeled;
-use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
-use kafkasim::seed::Seed;
-use kafkasim::trace::{EventData, TraceEvent};
+use checks::CheckResults;
+use plan::Plan;
+use plan::seed::Seed;
+use plan::trace::{EventData, TraceEvent};
+use run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
+use search::random_scenarios::labeled;
 
 /// The number of reruns without skipping that keep the intervals of heartbeats and fetches.
 const UNCHANGED_RERUNS: usize = 30;
@@ -227,8 +226,9 @@ impl Distance {
 
 #[cfg(test)]
 mod tests {
+    use simulator::language::LANGUAGE;
+
     use super::*;
-    use kafkasim::language::LANGUAGE;
 
     /// Returns the differences if skipping reversed whether the session of a static member expires. The member is
     /// down for `down`, and its session timeout is 10 s.

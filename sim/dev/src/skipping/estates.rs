@@ -1,7 +1,7 @@
 //! Random small [estates](Estate) that lose a zone for so long that their load becomes steady again.
 
-use kafkasim::random_scenarios::{ALLOWED, SimRng};
-use kafkasim::seed::Seed;
+use plan::seed::Seed;
+use search::random_scenarios::{ALLOWED, SimRng};
 
 use crate::estate::Estate;
 

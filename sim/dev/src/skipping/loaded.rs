@@ -1,7 +1,7 @@
 //! Random scenarios with long periods of steady load before, during and after their faults.
 
-use kafkasim::random_scenarios::{ALLOWED, SimRng};
-use kafkasim::seed::Seed;
+use plan::seed::Seed;
+use search::random_scenarios::{ALLOWED, SimRng};
 
 /// Generates the scenario file of a seed.
 pub fn file(seed: u64) -> String {

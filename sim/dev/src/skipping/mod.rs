@@ -8,19 +8,19 @@ mod quiet;
 use std::path::PathBuf;
 
 use clap::Args;
-use reports::render::counted;
-
-use kafkasim::commands::args::Jobs;
-use kafkasim::commands::progress::Progress;
-use kafkasim::commands::screen::Screen;
-use kafkasim::commands::{Exit, Failure, findings, interrupt};
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::random_scenarios::Problem;
-use kafkasim::run::suite;
-use kafkasim::seed::Seed;
-
 use comparison::{Comparison, Distance, QUANTITIES, compare};
+use kafkasim::commands::support::args::Jobs;
+use kafkasim::commands::support::progress::Progress;
+use kafkasim::commands::support::screen::Screen;
+use kafkasim::commands::support::{interrupt, search_files};
+use kafkasim::commands::{Exit, Failure};
+use plan::Plan;
+use plan::seed::Seed;
+use reports::render::counted;
+use run::suite;
+use search::findings::Reproduction;
+use search::random_scenarios::Problem;
+use simulator::language::LANGUAGE;
 
 const HELP: &str = "\
 Runs random scenarios with long quiet or loaded periods twice: with and without skipping. The verdicts, the causes, \
@@ -56,7 +56,7 @@ pub struct SkippingArgs {
 
 /// Compares the scenarios, saves those that differ, and prints a summary.
 pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
-    findings::prepare(&args.out)?;
+    search_files::prepare(&args.out)?;
     let seed = |index: usize| args.first.wrapping_add(index as u64);
     let (kind, file): (_, fn(u64) -> String) = if args.estates {
         ("estate", estates::file)
@@ -80,8 +80,12 @@ pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
         let problem = Problem { check: "skipping".to_owned(), summary: comparison.differences.join("; ") };
         let name = &format!("{kind}-{seed}");
         let text = file(*seed);
-        findings::Reproduction { name, text, verdict: comparison.verdict }
-            .save_failure(&args.out, &problem, screen)?;
+        search_files::save_failure(
+            &Reproduction { name, text, verdict: comparison.verdict },
+            &args.out,
+            &problem,
+            screen,
+        )?;
     }
     let (text, is_same) = summary(&all);
     screen.print(&text)?;

@@ -1,8 +1,7 @@
 //! Random scenarios with long quiet periods, in which segments are deleted or compacted and state expires.
 
-use kafkasim::random_scenarios::ALLOWED;
-use kafkasim::random_scenarios::SimRng;
-use kafkasim::seed::Seed;
+use plan::seed::Seed;
+use search::random_scenarios::{ALLOWED, SimRng};
 
 /// Generates the scenario file of a seed.
 pub fn file(seed: u64) -> String {

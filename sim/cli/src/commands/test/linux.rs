@@ -4,27 +4,29 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use plan::Plan;
 use reports::json::Document;
 use reports::model::{ProcessExit, Report, Seed};
 use reports::page::Recording;
 use reports::write::{self, WriteError};
 use reports::{render, time};
+use run::RunOutcome;
+use serve::control::ControlOptions;
+use serve::test::{Echo, Failures, Instances, TestCommand, current_thread};
+use serve::{ServeOptions, ServedCluster};
+use simulator::report::{ScenarioSource, quoted};
+use simulator::suite::{self, Entry, SuiteHeader, keys_digest};
 
 use super::{INSTANCES, TestArgs, scenario};
-use crate::commands::args::Format;
-use crate::commands::batch::{self, Item};
-use crate::commands::progress::Progress;
-use crate::commands::publish::Publish;
-use crate::commands::screen::Screen;
 use crate::commands::serve::served_report;
-use crate::commands::{Exit, Failure, Stopwatch, interrupt, page};
-use crate::plan::Plan;
-use crate::report::{ScenarioSource, quoted, tool};
-use crate::run::RunOutcome;
-use crate::serve::control::ControlOptions;
-use crate::serve::{ServeOptions, ServedCluster};
-use crate::suite::{self, Entry, SuiteHeader, keys_digest};
-use crate::test::{Echo, Failures, Instances, TestCommand, current_thread};
+use crate::commands::support::args::Format;
+use crate::commands::support::batch::{self, Item};
+use crate::commands::support::progress::Progress;
+use crate::commands::support::publish::Publish;
+use crate::commands::support::screen::Screen;
+use crate::commands::support::{interrupt, page, run_progress};
+use crate::commands::{Exit, Failure, Stopwatch};
+use crate::tool;
 
 /// The warning of every report.
 const NOT_DETERMINISTIC: &str = "the seed fixes only the faults, so another run of it can differ";
@@ -224,7 +226,10 @@ fn run_command(
     let mut instances = Instances::new(&item.plan, command, socket_thread).map_err(|error| {
         Failure::new(Exit::Io, format!("failed to set up the instances: {error}; /proc must be mounted"))
     })?;
-    let mut outcome = cluster.run_with_processes(&mut instances, args.seeds.is_none() && !args.once)?;
+    let mut outcome = cluster.run_with_processes(
+        &mut instances,
+        (args.seeds.is_none() && !args.once).then_some(run_progress::view),
+    )?;
     for exit in &mut outcome.operations.exits {
         if let Some(lines) = instances.last_outputs.remove(&(exit.host.clone(), exit.error.clone())) {
             exit.last_output = lines;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use reports::write;
 use scenarios::model::RecordTemplate;
+use serve::test::{Failures, StandardScenario};
+use simulator::report::ScenarioSource;
 
 use super::TestArgs;
-use crate::commands::select::RunSelector;
+use crate::commands::support::select::RunSelector;
 use crate::commands::{Exit, Failure};
-use crate::report::ScenarioSource;
-use crate::test::{Failures, StandardScenario};
 
 /// Loads the scenario and its seed, after writing the standard one with these failures if none is named.
 pub(super) fn load(args: &TestArgs, failures: Failures) -> Result<(ScenarioSource, u64), Failure> {

@@ -1,8 +1,8 @@
 //! `init` with each file format. `real.rs` tests it with a running cluster.
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
+use simulator::language::LANGUAGE;
 
 use crate::support::{CommandOutput, directory, kafkasim};
 

@@ -2,17 +2,18 @@
 
 use std::path::Path;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::{Reruns, ScenarioSource, Suggestion, report_with_suggestions};
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
-use kafkasim::worst_seed::{FurtherSeeds, SeedRun, worst_report};
+use kafkasim::tool;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{
     Anomaly, ChangeStatus, EffectKind, Report, RerunResult, ResultKind, RunEffect, SuiteItem, Verdict,
 };
 use reports::render::{self, Style};
 use reports::{SuiteReport, json};
+use run::{RunOptions, RunSetup, simulate};
+use simulator::language::LANGUAGE;
+use simulator::report::{Reruns, ScenarioSource, Suggestion, report_with_suggestions};
+use simulator::worst_seed::{FurtherSeeds, SeedRun, worst_report};
 
 use crate::support::{CommandOutput, assert_has, directory, ends, execute, read, root, scenario};
 
@@ -163,7 +164,7 @@ fn replay_and_shrink_say_when_they_use_the_default_seed() {
 
 /// Runs one seed in this process.
 fn simulated(text: &str, seed: u64) -> (ScenarioSource, Report, Vec<Suggestion>) {
-    let origin = ScenarioSource::new(LANGUAGE.parse("a.toml", text).unwrap(), &root());
+    let origin = ScenarioSource::new(LANGUAGE.parse("a.toml", text).unwrap(), &root(), tool());
     let plan = Plan::build(&origin.parsed, Seed(seed)).unwrap();
     let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
     let (report, suggestions) = report_with_suggestions(&outcome, &origin);
@@ -287,7 +288,7 @@ fn a_change_is_no_remedy_if_it_fails_on_another_seed() {
     // The reruns have an outage above the limit, which the other seed's own run lacks.
     let limited = LOSS.replace("fault = [", "fault = [{ at = '2s', pause = 'brokers', for = '2s' }, ")
         + "expect.max_unavailable = '1s'";
-    let limited = ScenarioSource::new(LANGUAGE.parse("a.toml", &limited).unwrap(), &root());
+    let limited = ScenarioSource::new(LANGUAGE.parse("a.toml", &limited).unwrap(), &root(), tool());
     let change = &test(&limited, passed).changes[0];
     assert_eq!((change.status, change.other_seeds[0].result), (ChangeStatus::Harmful, RerunResult::Harmed));
 }

@@ -24,7 +24,7 @@ fn every_list_is_complete() {
     let names: Vec<String> = files.into_iter().map(|file| file.name).collect();
     assert_eq!(scenarios, names);
     let checks = column(&list("checks"), "name");
-    assert_eq!(checks, kafkasim::checks::CHECKS.iter().map(|row| row.name).collect::<Vec<_>>());
+    assert_eq!(checks, checks::CHECKS.iter().map(|row| row.name).collect::<Vec<_>>());
     assert!(list("checks").iter().all(|row| row["property"].is_string() && row["source"].is_string()));
     let defects = column(&list("defects"), "id");
     assert_eq!(defects, broker::defects::Defect::ALL.iter().map(|defect| defect.id()).collect::<Vec<_>>());

@@ -3,8 +3,8 @@
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::test::{Failures, StandardScenario};
+use serve::test::{Failures, StandardScenario};
+use simulator::language::LANGUAGE;
 use tempfile::TempDir;
 
 use crate::support::{CommandOutput, assert_has, binary, command, directory, kafkasim, read};

@@ -4,8 +4,8 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Stdio};
 
-use kafkasim::serve::control::{ControlClient, ControlError};
 use serde_json::{Value, json};
+use serve::control::{ControlClient, ControlError};
 
 use super::seeds::LOSS;
 use crate::support::{assert_has, command, directory, ends, read};
@@ -126,7 +126,7 @@ fn examples_and_imported_configs_are_valid_and_expect_nothing() {
     for example in ui.start_data()["examples"].as_array().unwrap().iter().chain([&imported]) {
         let text = example["document"]["text"].as_str().unwrap();
         let parsed =
-            kafkasim::language::LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
+            simulator::language::LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
         assert!(parsed.span_of("expect").is_none(), "{text}");
     }
     let error = ui.send("/import", Some(json!([{ "name": "pasted", "text": "a: [" }]))).unwrap_err();

@@ -1,12 +1,12 @@
 //! Every valid value is accepted, and a config that is not simulated is named before the verdict.
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
+use run::{RunOptions, RunSetup, simulate};
 use scenarios::Overrides;
 use scenarios::catalogue::librdkafka::OWN_PRODUCER_CONFIGS;
 use scenarios::catalogue::{ConfigKind, Effect, Section};
+use simulator::language::LANGUAGE;
 
 use crate::support::{TINY, directory, kafkasim, read};
 

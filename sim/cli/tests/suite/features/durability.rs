@@ -1,8 +1,8 @@
 //! The settings that `shrink` keeps, and that a cell of a sweep must share with one that it dominates.
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::{Durability, Plan};
-use kafkasim::seed::Seed;
+use plan::seed::Seed;
+use plan::{Durability, Plan};
+use simulator::language::LANGUAGE;
 
 const BASE: &str = "format = 1
     name = 'a'

@@ -2,10 +2,10 @@
 
 use std::fs::File;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
 use scenarios::Parsed;
+use simulator::language::LANGUAGE;
 
 use crate::support::{CommandOutput, assert_has, assert_remedy, command, directory, kafkasim, read};
 

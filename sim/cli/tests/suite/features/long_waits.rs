@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::random_scenarios::{Kind, file};
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
-use kafkasim::seed::Seed;
+use plan::Plan;
 use plan::history::{Acks, HistoryEvent};
+use plan::seed::Seed;
 use plan::trace::EventData;
 use reports::model::StallKind;
+use run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
+use search::random_scenarios::{Kind, file};
+use simulator::language::LANGUAGE;
 
 /// The length from which the verdict line names a wait.
 const LONG_US: u64 = 15_000_000;

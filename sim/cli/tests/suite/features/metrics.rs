@@ -1,11 +1,11 @@
 //! Tests the metrics against those that Kafka 4.4.0 and kafka_exporter 1.9.0 reported in the same situations.
 
 use broker::metrics::Metric::{self, *};
-use kafkasim::language::LANGUAGE;
-use kafkasim::metrics::{Metrics, Naming};
-use kafkasim::plan::Plan;
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
+use run::{RunOptions, RunOutcome, RunSetup, simulate};
+use simulator::language::LANGUAGE;
+use simulator::metrics::{Metrics, Naming};
 
 use crate::support::{TINY, assert_has, directory, ends, read};
 

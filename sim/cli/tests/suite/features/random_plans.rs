@@ -3,14 +3,14 @@
 #[path = "../../cases/screen.rs"]
 mod screen;
 
-use kafkasim::random_scenarios::Kind;
+use search::random_scenarios::Kind;
 
 use crate::support::rerun;
 
 fn assert_summaries_are_true(seeds: std::ops::Range<u64>) {
     let mut failures = Vec::new();
     for seed in seeds {
-        let report = rerun(&kafkasim::random_scenarios::file(Kind::Mixed, seed), 1);
+        let report = rerun(&search::random_scenarios::file(Kind::Mixed, seed), 1);
         for failure in screen::verify(&report).into_iter().chain(screen::verify_ledger(&report)) {
             failures.push(format!("soak/mixed-{seed}: {failure}"));
         }

@@ -32,6 +32,6 @@ fn a_lint_says_that_a_stream_application_does_not_create_its_output() {
                   sql = 'CREATE STREAM t (id STRING KEY, shop STRING); CREATE STREAM u AS SELECT * FROM t'\n";
     let text = scenario("values.shop = ['a']", &(fault("admin.delete_topic = 'u'") + stream));
     let parsed =
-        kafkasim::language::LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
+        simulator::language::LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
     assert!(parsed.warnings.diagnostics.iter().any(|warning| warning.code == "scn::recreated_by_clients"));
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::{ScenarioSource, report_with_suggestions};
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use kafkasim::tool;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{Anomaly, EffectKind, Report};
+use run::{RunOptions, RunSetup, simulate};
+use simulator::language::LANGUAGE;
+use simulator::report::{ScenarioSource, report_with_suggestions};
 
 use crate::support::root;
 
@@ -22,7 +23,7 @@ broker.config = { offsets.topic.num.partitions = 1, min.insync.replicas = 2 }
 fn runs(text: &str, seeds: u64) -> Vec<Report> {
     let parsed =
         LANGUAGE.parse("a.toml", &format!("{CLUSTER}{text}")).unwrap_or_else(|error| panic!("{error}"));
-    let origin = ScenarioSource::new(parsed, &root());
+    let origin = ScenarioSource::new(parsed, &root(), tool());
     let mut reports = Vec::new();
     for seed in 1..=seeds {
         let plan = Plan::build(&origin.parsed, Seed(seed)).unwrap();

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::trace::Observation;
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::run::{RunOptions, RunSetup, simulate};
-use kafkasim::seed::Seed;
-use kafkasim::trace::{EventData, WorldEvent};
+use plan::Plan;
+use plan::seed::Seed;
+use plan::trace::{EventData, WorldEvent};
 use reports::model::{EndReason, Report};
+use run::{RunOptions, RunSetup, simulate};
+use simulator::language::LANGUAGE;
 
 use crate::support::{CommandOutput, assert_has, command, directory, kafkasim, run};
 

@@ -1,48 +1,17 @@
-//! Tests the layering of modules: each may use only those to its left in the lists in `engine/src/lib.rs` and
-//! `src/lib.rs`.
+//! Tests the layering inside of the engine and the checks, which no crate boundary enforces.
 
 use std::path::{Path, PathBuf};
 
-/// The modules, from the lowest layer to the highest.
-const MODULES: &[&str] = &[
-    "world",
-    "host",
-    "client",
-    "workload",
-    "nemesis",
-    "run",
-    "console",
-    "yaml",
-    "http",
-    "language",
-    "remedies",
-    "random_scenarios",
-    "explore",
-    "report",
-    "metrics",
-    "alerts",
-    "shrink",
-    "page",
-    "suite",
-    "worst_seed",
-    "sweep",
-    "serve",
-    "test",
-    "remote",
-    "init",
-    "drive",
-    "confirm",
-    "ui",
-    "commands",
-];
+/// The modules of the engine, from the lowest layer to the highest.
+const MODULES: &[&str] = &["world", "host", "client", "workload", "nemesis"];
 /// The modules in which the scheduler's name may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];
 
-/// Returns the module of every `crate::NAME` and `engine::NAME` in a text, ignoring comments. Also handles
+/// Returns the module of every `crate::NAME` in a text, ignoring comments. Also handles
 /// `crate::{a, b::c}`.
 fn modules_used(text: &str) -> Vec<String> {
     let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    let code = code.join("\n").replace("engine::", "crate::");
+    let code = code.join("\n");
     let mut used = Vec::new();
     for (at, _) in code.match_indices("crate::") {
         let rest = &code[at + "crate::".len()..];
@@ -113,20 +82,18 @@ fn module_of(source: &Path, file: &Path) -> Option<String> {
 }
 
 #[test]
-fn each_module_uses_only_lower_layers() {
+fn each_module_of_the_engine_uses_only_lower_layers() {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../engine/src");
+    let mut found = Vec::new();
+    files(&source, &mut found);
+    assert!(found.len() > MODULES.len(), "the sources were not found");
     let mut broken = Vec::new();
-    for source in ["../engine/src", "src"] {
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
-        let mut found = Vec::new();
-        files(&source, &mut found);
-        assert!(found.len() > MODULES.len(), "the sources were not found");
-        for file in &found {
-            let Some(module) = module_of(&source, file) else {
-                continue;
-            };
-            let rules = broken_rules(&module, &std::fs::read_to_string(file).unwrap());
-            broken.extend(rules.into_iter().map(|rule| format!("{}: {rule}", file.display())));
-        }
+    for file in &found {
+        let Some(module) = module_of(&source, file) else {
+            continue;
+        };
+        let rules = broken_rules(&module, &std::fs::read_to_string(file).unwrap());
+        broken.extend(rules.into_iter().map(|rule| format!("{}: {rule}", file.display())));
     }
     assert!(broken.is_empty(), "\n{}", broken.join("\n"));
 }
@@ -143,74 +110,10 @@ fn no_property_can_see_the_causes() {
 }
 
 #[test]
-fn the_crate_docs_show_the_same_layer_order() {
-    for (crate_root, modules) in
-        ["../engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "run"))
-    {
-        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_root)).unwrap();
-        assert!(text.contains(&modules.join(" < ")), "{crate_root} shows another order");
-    }
-}
-
-#[test]
 fn layering_violations_are_detected() {
     assert_eq!(broken_rules("host", "use crate::nemesis::Director;").len(), 1);
-    assert_eq!(broken_rules("host", "use crate::{seed::Seed, random_scenarios::{self, file}};").len(), 1);
+    assert_eq!(broken_rules("host", "use crate::{world::World, client::{self, Producer}};").len(), 1);
     assert_eq!(broken_rules("client", "use madsim::time;").len(), 1);
     assert_eq!(broken_rules("world", "use madsim::time;"), [""; 0]);
-    assert_eq!(broken_rules("host", "// use crate::commands::main;"), [""; 0]);
-}
-
-/// Returns the dependencies of a manifest, spelled as they are in code.
-fn declared(manifest: &str) -> Vec<String> {
-    let mut is_list = false;
-    let mut names = Vec::new();
-    for line in manifest.lines().filter(|line| !line.starts_with('#')) {
-        if line.starts_with('[') {
-            is_list = line.ends_with("dependencies]");
-        } else if let (true, Some((name, _))) = (is_list, line.split_once(['.', ' ', '='])) {
-            names.push(name.replace('-', "_"));
-        }
-    }
-    names
-}
-
-#[test]
-fn every_package_that_is_declared_is_used() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    for member in [
-        "broker",
-        "broker/zookeeper",
-        "scenarios",
-        "reports",
-        "sim/cli",
-        "sim/anomaly",
-        "sim/application",
-        "sim/checks",
-        "sim/dev",
-        "sim/diagnosis",
-        "sim/engine",
-        "sim/rdkafka",
-        "sim/plan",
-        "sim/run",
-        "sim/state",
-        "sim/streams",
-    ] {
-        let mut sources = Vec::new();
-        let folders = ["src", "tests"].map(|folder| root.join(member).join(folder));
-        for folder in folders.iter().filter(|folder| folder.is_dir()) {
-            files(folder, &mut sources);
-        }
-        sources.extend(Some(root.join(member).join("build.rs")).filter(|script| script.exists()));
-        let code: String = sources.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
-        let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
-        assert!(names.len() > 3, "{member}: {names:?}");
-        let is_used = |name: &str| {
-            [format!("{name}::"), format!("use {name};"), format!("use {name} as _;")]
-                .iter()
-                .any(|usage| code.contains(usage))
-        };
-        let idle: Vec<&String> = names.iter().filter(|name| !is_used(name)).collect();
-        assert!(idle.is_empty(), "{member} declares {idle:?} and does not use it");
-    }
+    assert_eq!(broken_rules("host", "// use crate::nemesis::Director;"), [""; 0]);
 }

@@ -2,7 +2,6 @@
 
 mod architecture;
 mod build;
-mod language;
+mod links;
 mod rules;
-mod style;
 mod timers;

@@ -1,11 +1,11 @@
 //! Tests that failovers and clients behave as observed with Kafka 4.4.0. All times are simulated, in
 //! microseconds.
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::Verdict;
+use run::{RunOptions, RunOutcome, RunSetup, simulate};
+use simulator::language::LANGUAGE;
 
 const SECOND: u64 = 1_000_000;
 

@@ -17,21 +17,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::runs::{PlannedRun, planned_runs, run_all, scenario};
 use broker::io::{Address, ConnectionId, Disk, Effect, Input, Listener};
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
-use kafkasim::client::SlowRecordsSeen;
-use kafkasim::plan::{HostId, Plan};
-use kafkasim::report::report;
-use kafkasim::run::determinism::{self, Comparison, Divergence};
-use kafkasim::run::{
+use engine::client::SlowRecordsSeen;
+use engine::world::{Boot, Machine, Outputs, Program, StartError};
+use plan::trace::Fingerprint;
+use plan::{HostId, Plan};
+use reports::json::to_canonical_json;
+use run::determinism::{self, Comparison, Divergence};
+use run::{
     KafkaChecker, KafkaPrograms, ProgramFactory, RunError, RunOptions, RunOutcome, RunSetup, simulate,
 };
-use kafkasim::trace::Fingerprint;
-use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
-use reports::json::to_canonical_json;
 use scenarios::Overrides;
+use simulator::report::report;
+
+use super::runs::{PlannedRun, planned_runs, run_all, scenario};
 
 fn chaos(seeds: u64) -> Vec<PlannedRun> {
     planned_runs(&scenario("chaos/random-faults.toml", &Overrides::default()), 1..=seeds)

@@ -8,17 +8,18 @@
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::runs::{PlannedRun, planned_runs, rotated, run_all, scenario};
-use kafkasim::checks::Finding;
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::report;
-use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
-use kafkasim::seed::Seed;
+use checks::Finding;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{CheckResult, Outcome, Verdict};
+use run::suite::{self, SuiteOptions};
+use run::{RunOptions, RunOutcome, RunSetup, simulate};
 use scenarios::model::ExpectedVerdict;
 use scenarios::{Overrides, Parsed};
+use simulator::language::LANGUAGE;
+use simulator::report::report;
+
+use super::runs::{PlannedRun, planned_runs, rotated, run_all, scenario};
 
 /// The seeds on which a campaign runs every scenario.
 const CAMPAIGN: RangeInclusive<u64> = 1..=20;

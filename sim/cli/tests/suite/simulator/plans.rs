@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
+use simulator::language::LANGUAGE;
 
 fn scenario_files(directory: &Path, found: &mut Vec<PathBuf>) {
     let mut entries: Vec<PathBuf> =
@@ -57,6 +57,6 @@ fn only_a_network_within_the_timeouts_is_steady() {
             "format = 1\nname = 'a'\nbroker.config.replica.lag.time.max.ms = 6000\nnetwork.latency = '{latency_ms}ms'"
         );
         let plan = Plan::build(&LANGUAGE.parse("a.toml", &text).unwrap(), Seed(1)).unwrap();
-        assert_eq!(kafkasim::run::is_network_steady(&plan), wanted, "{latency_ms}");
+        assert_eq!(run::is_network_steady(&plan), wanted, "{latency_ms}");
     }
 }

@@ -1,7 +1,7 @@
 //! Tests on random plans: a safe configuration loses nothing, and any other loses only what its settings
 //! permit.
 
-use kafkasim::random_scenarios::{Kind, Trial};
+use search::random_scenarios::{Kind, Trial};
 
 /// `.ci/nightly` runs many more.
 #[test]

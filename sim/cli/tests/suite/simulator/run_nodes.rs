@@ -4,18 +4,18 @@ use std::sync::atomic::AtomicBool;
 
 use broker::io::{Disk, Input};
 use broker::time::Instant;
-use kafkasim::client::SlowRecordsSeen;
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::{HostId, Plan};
-use kafkasim::run::determinism::{self, Comparison};
-use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{
+use engine::client::SlowRecordsSeen;
+use engine::world::{Boot, Machine, Outputs, Program, StartError};
+use plan::seed::Seed;
+use plan::trace::{EventData, WorldEvent};
+use plan::{HostId, Plan};
+use reports::model::{EndReason, Verdict};
+use run::determinism::{self, Comparison};
+use run::suite::{self, SuiteOptions};
+use run::{
     NoChecker, ProgramFactory, RunError, RunOptions, RunOutcome, RunSetup, Until, node_program, simulate,
 };
-use kafkasim::seed::Seed;
-use kafkasim::trace::{EventData, WorldEvent};
-use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
-use reports::model::{EndReason, Verdict};
+use simulator::language::LANGUAGE;
 
 /// A program factory for Kafka nodes, with clients that do nothing.
 struct Nodes;

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::run::determinism::{self, Comparison};
-use kafkasim::run::{RunOptions, RunSetup, simulate, simulate_and_explain};
-use kafkasim::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::{CheckResult, EndReason, Verdict};
+use run::determinism::{self, Comparison};
+use run::{RunOptions, RunSetup, simulate, simulate_and_explain};
+use simulator::language::LANGUAGE;
 
 fn plan(file: &str, seed: u64) -> Plan {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios").join(file);

@@ -2,13 +2,14 @@
 
 use std::sync::atomic::AtomicBool;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::report::ScenarioSource;
-use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{RunOptions, RunOutcome, RunSetup};
-use kafkasim::seed::Seed;
+use kafkasim::tool;
+use plan::Plan;
+use plan::seed::Seed;
+use run::suite::{self, SuiteOptions};
+use run::{RunOptions, RunOutcome, RunSetup};
 use scenarios::{Overrides, Parsed};
+use simulator::language::LANGUAGE;
+use simulator::report::ScenarioSource;
 
 use crate::support::root;
 
@@ -28,7 +29,7 @@ pub fn scenario(file: &str, overrides: &Overrides) -> Parsed {
 pub fn planned_runs(parsed: &Parsed, seeds: impl IntoIterator<Item = u64>) -> Vec<PlannedRun> {
     let planned = |seed| PlannedRun {
         plan: Plan::build(parsed, Seed(seed)).unwrap_or_else(|error| panic!("seed {seed}: {error}")),
-        origin: ScenarioSource::new(parsed.clone(), &root()),
+        origin: ScenarioSource::new(parsed.clone(), &root(), tool()),
     };
     seeds.into_iter().map(planned).collect()
 }

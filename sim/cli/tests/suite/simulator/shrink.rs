@@ -4,13 +4,13 @@
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, median, simulate, suite};
-use kafkasim::seed::Seed;
-use kafkasim::shrink::{Shrinker, Symptom, run_traced};
+use plan::Plan;
+use plan::seed::Seed;
 use proptest::prelude::*;
+use run::{BranchPoint, RunOptions, RunOutcome, RunSetup, median, simulate, suite};
 use scenarios::Parsed;
+use simulator::language::LANGUAGE;
+use simulator::shrink::{Shrinker, Symptom, run_traced};
 
 /// A scenario in which the only broker with every record is isolated. The rest of the file is irrelevant to
 /// the failure.

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use kafkasim::language::LANGUAGE;
-use kafkasim::plan::Plan;
-use kafkasim::random_scenarios::{Kind, file};
-use kafkasim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
-use kafkasim::seed::Seed;
-use kafkasim::state::CheckerConfig;
+use plan::Plan;
+use plan::seed::Seed;
 use reports::model::Verdict;
+use run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
 use scenarios::Overrides;
+use search::random_scenarios::{Kind, file};
+use simulator::language::LANGUAGE;
+use state::CheckerConfig;
 
 use super::runs::{planned_runs, rotated, scenario};
 

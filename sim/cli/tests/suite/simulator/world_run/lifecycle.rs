@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use broker::io::{Effect, ExitReason, Input};
 use broker::time::Instant;
-use kafkasim::host::EndReason;
-use kafkasim::plan::HostId;
-use kafkasim::trace::CrashMode;
-use kafkasim::world::{ClockSpec, HostState, LatencyDist};
+use engine::host::EndReason;
+use engine::world::{ClockSpec, HostState, LatencyDist};
+use plan::HostId;
+use plan::trace::CrashMode;
 
 use super::support::*;
 
@@ -253,14 +253,14 @@ fn a_finished_run_leaks_no_memory() {
 #[test]
 fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
     struct Injector(Recorder);
-    impl kafkasim::world::Observer for Injector {
+    impl engine::world::Observer for Injector {
         fn input(&mut self, at: Instant, host: HostId, input: &Input) {
             self.0.input(at, host, input);
         }
-        fn event(&mut self, at: Instant, host: Option<HostId>, data: kafkasim::trace::EventData) {
+        fn event(&mut self, at: Instant, host: Option<HostId>, data: plan::trace::EventData) {
             self.0.event(at, host, data);
         }
-        fn after_step(&mut self, control: &mut dyn kafkasim::world::Control) {
+        fn after_step(&mut self, control: &mut dyn engine::world::Control) {
             let hit =
                 self.0.lines.last().is_some_and(|(_, host, line)| *host == Some(0) && line == "frame 2");
             if hit {
@@ -269,10 +269,10 @@ fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
                 assert!(control.start(HostId(0)));
             }
         }
-        fn alarm(&mut self, _: &mut dyn kafkasim::world::Control) {}
+        fn alarm(&mut self, _: &mut dyn engine::world::Control) {}
     }
     let spec = world(1, vec![echo(0), sender(1, "h0", 10 * MS, 9)]);
-    let end = kafkasim::host::run(spec, Box::new(Injector(Recorder::default())));
+    let end = engine::host::run(spec, Box::new(Injector(Recorder::default())));
     let recorder = end.observer_as::<Injector>().unwrap().0;
     assert_eq!(recorder.frames(1), [0, 1, 2], "the response was in flight");
     assert_eq!(recorder.times(1, "ConnectionClosed").len(), 1);
@@ -284,6 +284,6 @@ fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
 
 #[test]
 fn hosts_out_of_order_are_rejected() {
-    let end = kafkasim::host::run(world(1, vec![echo(1)]), Box::new(Recorder::default()));
+    let end = engine::host::run(world(1, vec![echo(1)]), Box::new(Recorder::default()));
     assert!(matches!(end.reason, EndReason::Failed { .. }));
 }

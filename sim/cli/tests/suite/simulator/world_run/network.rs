@@ -1,9 +1,9 @@
 //! Tests the guarantees of the simulated network (`SimNet`).
 
 use broker::io::{ConnectionId, Effect, ExitReason, Input};
-use kafkasim::plan::HostId;
-use kafkasim::trace::CrashMode;
-use kafkasim::world::{Intercept, InterceptAction, LatencyDist, NetworkPartition, TrafficClass};
+use engine::world::{Intercept, InterceptAction, LatencyDist, NetworkPartition, TrafficClass};
+use plan::HostId;
+use plan::trace::CrashMode;
 
 use super::support::*;
 
@@ -12,7 +12,7 @@ fn one_way(from: u32, to: u32) -> NetworkPartition {
 }
 
 /// Returns a host that connects to `peer` on `port` at boot and does nothing else.
-fn caller(id: u32, peer: &'static str, port: u16) -> kafkasim::world::HostSpec {
+fn caller(id: u32, peer: &'static str, port: u16) -> engine::world::HostSpec {
     host(id, move |turn, input| {
         if input.is_none() {
             turn.connect(0, peer, port);
@@ -32,7 +32,7 @@ fn a_connection_takes_a_round_trip_and_the_port_names_the_listener() {
 
 #[test]
 fn a_refused_connection_takes_a_round_trip_and_a_timeout_131_seconds() {
-    let closed = |mut spec: kafkasim::world::WorldSpec, recorder| {
+    let closed = |mut spec: engine::world::WorldSpec, recorder| {
         spec.hosts[0].starts = false;
         run(spec, recorder).0.times(1, "ConnectionClosed")
     };
@@ -50,7 +50,7 @@ fn a_refused_connection_takes_a_round_trip_and_a_timeout_131_seconds() {
     no_listeners.hosts[0].is_node = false;
     assert!(near(&run(no_listeners, Recorder::default()).0.times(1, "ConnectionClosed"), 2 * MS));
 
-    let silent = |act: fn(&mut dyn kafkasim::world::Control)| {
+    let silent = |act: fn(&mut dyn engine::world::Control)| {
         let late = host(1, |turn, input| match input {
             None => *turn.deadline = Some(broker::time::Instant(S)),
             Some(Input::TimerDue) => turn.connect(0, "h0", 9092),
@@ -94,7 +94,7 @@ fn a_one_way_partition_blocks_one_direction_and_class_and_healing_delivers_late(
                 let id = control.partition(NetworkPartition { classes: classes.clone(), ..one_way(0, 1) });
                 assert_eq!(id.0, 1);
             })
-            .at(5 * S, |control| assert!(control.heal(kafkasim::world::EffectId(1))));
+            .at(5 * S, |control| assert!(control.heal(engine::world::EffectId(1))));
         run(world(1, vec![echo(0), sender(1, "h0", 10 * MS, 100)]), recorder).0
     };
     let recorder = cut_to(vec![]);
@@ -126,7 +126,7 @@ fn frames_in_flight_at_a_partition_are_held() {
         .at(9 * MS, |control| {
             control.partition(one_way(1, 0));
         })
-        .at(S, |control| assert!(control.heal(kafkasim::world::EffectId(1))));
+        .at(S, |control| assert!(control.heal(engine::world::EffectId(1))));
     let (recorder, _) = run(spec, recorder);
     assert!(recorder.times(0, "frame")[0] > S);
 }
@@ -168,9 +168,7 @@ fn a_reset_does_not_cross_a_partition() {
             control.partition(one_way(0, 1));
             assert!(control.crash(HostId(0), CrashMode::Process));
         })
-        .at(10 * S, |control| {
-            assert!(control.start(HostId(0)) && control.heal(kafkasim::world::EffectId(1)))
-        });
+        .at(10 * S, |control| assert!(control.start(HostId(0)) && control.heal(engine::world::EffectId(1))));
     let (recorder, _) =
         run(world(1, vec![echo(0), sender(1, "h0", 10 * MS, 20), caller(2, "h0", 9092)]), recorder);
     let closed = recorder.times(1, "ConnectionClosed");
@@ -228,7 +226,7 @@ fn request(api_key: i16, n: u16) -> Vec<u8> {
 
 /// Returns a host that sends requests 0, 1, 2, ... every 10 ms, alternating API keys 1 and 63. It reconnects
 /// after a reset.
-fn requester(id: u32) -> kafkasim::world::HostSpec {
+fn requester(id: u32) -> engine::world::HostSpec {
     const CLOSED: u64 = 1_000;
     const OPENED: u64 = 1_001;
     host(id, |turn, input| {
@@ -263,7 +261,7 @@ fn requester(id: u32) -> kafkasim::world::HostSpec {
 }
 
 /// Returns a host that responds to every request with its correlation id.
-fn responder(id: u32) -> kafkasim::world::HostSpec {
+fn responder(id: u32) -> engine::world::HostSpec {
     host(id, |turn, input| {
         if let Some(Input::FrameReceived { connection, frame }) = input {
             let mut response = vec![0, 0, 0, 8];
@@ -311,7 +309,7 @@ fn a_message_is_in_flight_until_it_arrives() {
                 assert!(passing.iter().all(
                     |message| message.is_response && (message.from, message.to) == (HostId(0), HostId(1))
                 ));
-                control.heal(kafkasim::world::EffectId(1));
+                control.heal(engine::world::EffectId(1));
             })
             .at(2 * S, |control| assert_eq!(control.in_flight_messages(), []));
     assert_eq!(received_responses(&run(world(1, vec![responder(0), requester(1)]), recorder).0), all());
@@ -324,7 +322,7 @@ fn a_held_message_holds_back_what_follows_and_all_arrive_in_order() {
             .at(45 * MS, move |control| {
                 control.intercept(catch(63, is_response, Some(1), InterceptAction::Hold));
             })
-            .at(S, |control| assert!(control.heal(kafkasim::world::EffectId(1))));
+            .at(S, |control| assert!(control.heal(engine::world::EffectId(1))));
         let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
         assert_eq!((received_requests(&recorder), received_responses(&recorder)), (all(), all()));
         let arrivals = recorder.times(u32::from(is_response), "frame");
@@ -341,8 +339,8 @@ fn two_rules_hold_one_message_until_both_are_gone() {
             control.intercept(catch(1, false, None, InterceptAction::Hold));
             control.intercept(catch(1, false, None, InterceptAction::Hold));
         })
-        .at(S, |control| assert!(control.heal(kafkasim::world::EffectId(1))))
-        .at(2 * S, |control| assert!(control.heal(kafkasim::world::EffectId(2))));
+        .at(S, |control| assert!(control.heal(engine::world::EffectId(1))))
+        .at(2 * S, |control| assert!(control.heal(engine::world::EffectId(2))));
     let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
     assert_eq!(received_requests(&recorder), all());
     assert!(recorder.times(0, "frame")[0] > 2 * S);
@@ -383,7 +381,7 @@ fn a_held_message_outlives_its_sender_but_unsent_ones_do_not() {
             control.intercept(catch(63, false, Some(1), InterceptAction::Hold));
         })
         .at(100 * MS, |control| assert!(control.crash(HostId(1), CrashMode::Process)))
-        .at(S, |control| assert!(control.heal(kafkasim::world::EffectId(1))));
+        .at(S, |control| assert!(control.heal(engine::world::EffectId(1))));
     let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
     let late: Vec<u64> = recorder.times(0, "frame").into_iter().filter(|at| *at > S).collect();
     assert_eq!(late.len(), 1, "the zombie's message arrives");

@@ -3,8 +3,8 @@
 use broker::io::{Disk, Effect, ExitReason, Input};
 use broker::time::Instant;
 use bytes::Bytes;
-use kafkasim::plan::HostId;
-use kafkasim::trace::CrashMode;
+use plan::HostId;
+use plan::trace::CrashMode;
 
 use super::support::*;
 

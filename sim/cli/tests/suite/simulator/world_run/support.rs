@@ -6,13 +6,13 @@ use std::time::Duration;
 use broker::io::{Address, ConnectionId, Disk, Effect, Input};
 use broker::time::Instant;
 use bytes::Bytes;
-use kafkasim::host::{Boot, Machine, Outputs, Program, RunEnd};
-use kafkasim::plan::HostId;
-use kafkasim::seed::Seed;
-use kafkasim::trace::{EventData, WorldEvent};
-use kafkasim::world::{
+use engine::host::{Boot, Machine, Outputs, Program, RunEnd};
+use engine::world::{
     ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, NetSpec, Observer, StartError, WorldSpec,
 };
+use plan::HostId;
+use plan::seed::Seed;
+use plan::trace::{EventData, WorldEvent};
 
 pub const MS: u64 = 1_000;
 pub const S: u64 = 1_000_000;
@@ -143,7 +143,7 @@ impl Observer for Recorder {
     }
 
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
-        if !matches!(data, EventData::World(WorldEvent::Stopped { kind: kafkasim::trace::StopKind::End })) {
+        if !matches!(data, EventData::World(WorldEvent::Stopped { kind: plan::trace::StopKind::End })) {
             self.lines.push((at.0, host.map(|host| host.0), format!("{data:?}")));
         }
     }
@@ -165,7 +165,7 @@ impl Observer for Recorder {
 
 pub fn host(id: u32, behaviour: impl Fn(&mut Turn<'_>, Option<Input>) + Send + Sync + 'static) -> HostSpec {
     HostSpec {
-        timing: kafkasim::world::HostTiming::Regular,
+        timing: engine::world::HostTiming::Regular,
         id: HostId(id),
         name: format!("h{id}"),
         address: format!("h{id}").into(),
@@ -181,7 +181,7 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
     WorldSpec {
         seed: Seed(seed),
         hosts,
-        timing: kafkasim::world::Timing::INSTANT,
+        timing: engine::world::Timing::INSTANT,
         net: NetSpec {
             latency: LatencyDist::Constant(MS),
             loss_ppm: 0,
@@ -197,13 +197,13 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
 
 /// Runs the simulation and returns the recorder and how the run ended.
 pub fn run(spec: WorldSpec, recorder: Recorder) -> (Box<Recorder>, RunSummary) {
-    let end = kafkasim::host::run(spec, Box::new(recorder));
+    let end = engine::host::run(spec, Box::new(recorder));
     let events = RunSummary { reason: end.reason.clone(), at: end.at.0, inputs: end.inputs };
     (observer(end), events)
 }
 
 pub struct RunSummary {
-    pub reason: kafkasim::host::EndReason,
+    pub reason: engine::host::EndReason,
     pub at: u64,
     pub inputs: u64,
 }

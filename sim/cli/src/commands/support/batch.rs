@@ -1,0 +1,287 @@
+//! Runs plans on workers and writes each report.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use plan::Plan;
+use reports::model::{Host, Report, RunMeta};
+use reports::page::Recording;
+use reports::write;
+use run::determinism::{self, Comparison, Divergence};
+use run::{RunOptions, RunOutcome, RunSetup, suite};
+use simulator::Simulation;
+use simulator::metrics::{Metrics, Naming};
+use simulator::remedies::Suggestion;
+use simulator::report::{ScenarioSource, without_alerts};
+use simulator::suite::{Entry, Journal};
+
+use super::impact::Impact;
+use super::progress::Progress;
+use super::{Exit, Failure, Stopwatch, alerts, page, select};
+use crate::alerts::AlertRules;
+
+/// One run of a batch.
+#[derive(Debug, Clone)]
+pub struct Item {
+    /// The scenario.
+    pub origin: Arc<ScenarioSource>,
+    /// The plan built from the scenario and the seed.
+    pub plan: Plan,
+    /// The digest of all inputs of the run, if a later suite may reuse its result.
+    pub input_digest: Option<String>,
+}
+
+impl Item {
+    /// Creates the run of a scenario with a seed.
+    pub fn new(origin: &Arc<ScenarioSource>, seed: u64) -> Result<Item, Failure> {
+        Ok(Item { plan: select::plan(origin, seed)?, origin: origin.clone(), input_digest: None })
+    }
+}
+
+/// The settings for executing a batch of runs.
+#[derive(Debug, Clone, Copy)]
+pub struct Batch<'a> {
+    /// The options of each run.
+    pub options: RunOptions,
+    /// Whether to run each plan twice first and compare the runs (`--determinism-check`).
+    pub checks_determinism: bool,
+    /// The number of parallel workers.
+    pub workers: usize,
+    /// The output directory for reports.
+    pub out: &'a Path,
+    /// The journal that records each run after its report is written.
+    pub journal: Option<&'a Journal>,
+    /// The rules of `--alerts`. They need options that sample the metrics.
+    pub alerts: Option<&'a AlertRules>,
+    /// How to name the metrics of the results, if they are wanted.
+    pub naming: Option<&'a Naming>,
+    /// The flag that Ctrl-C sets.
+    pub interrupted: &'a AtomicBool,
+}
+
+/// The result of one run.
+#[derive(Debug, Clone)]
+pub struct RunResult {
+    /// The run's entry in the suite report.
+    pub entry: Entry,
+    /// The anomalies and the unavailability of the run.
+    pub impact: Impact,
+    /// The full report, if the caller requested it.
+    pub report: Option<Report>,
+    /// The data for the HTML page, if the run has a trace.
+    pub recording: Option<Recording>,
+    /// The metrics, if the batch has a naming.
+    pub metrics: Option<Metrics>,
+    /// The changes that the report advises, if the caller requested the report.
+    pub suggestions: Vec<Suggestion>,
+}
+
+impl Batch<'_> {
+    /// Runs all items and returns their results in order, with `None` for those skipped after Ctrl-C.
+    /// With `keeps_reports`, the results include the full reports.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a report cannot be written. The remaining items are not run.
+    pub fn run(&self, items: &[Item], keeps_reports: bool) -> Result<Vec<Option<RunResult>>, Failure> {
+        self.prepare(items)?;
+        let progress = Progress::start(items.len());
+        let failure = Mutex::new(None);
+        let has_failed = AtomicBool::new(false);
+        let work = |index: usize| {
+            if has_failed.load(Ordering::Relaxed) {
+                return None;
+            }
+            let _shown = progress.begin(key(&items[index]));
+            match self.run_item(&items[index], keeps_reports) {
+                Ok(done) => {
+                    progress.done(done.entry.item.exit_code == 0);
+                    Some(done)
+                }
+                Err(error) => {
+                    has_failed.store(true, Ordering::Relaxed);
+                    failure.lock().expect("the lock is not poisoned").get_or_insert(error);
+                    None
+                }
+            }
+        };
+        let results = suite::parallel_map(items.len(), self.workers, self.interrupted, work);
+        progress.finish();
+        match failure.into_inner().expect("the lock is not poisoned") {
+            Some(failure) => Err(failure),
+            None => Ok(results.into_iter().map(Option::flatten).collect()),
+        }
+    }
+
+    /// Validates the report paths and the expected alerts, and creates the output directory before anything runs.
+    fn prepare(&self, items: &[Item]) -> Result<(), Failure> {
+        for item in items {
+            let scenario = &item.origin.parsed.scenario;
+            if let Some(rules) = self.alerts {
+                rules.verify_names(scenario)?;
+            }
+            let named = reports::model::Scenario {
+                name: scenario.name.clone(),
+                variant: scenario.variant.clone(),
+                ..Default::default()
+            };
+            write::run_dir(self.out, &named, reports::model::Seed(item.plan.seed.0))?;
+        }
+        std::fs::create_dir_all(self.out)
+            .map_err(|source| write::WriteError::Directory { dir: self.out.to_owned(), source }.into())
+    }
+
+    /// Runs one item without showing progress, and writes its report.
+    pub fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
+        let clock = Stopwatch::start();
+        let (outcome, report, suggestions) = self.simulate(item)?;
+        let dir = write::run_dir(self.out, &report.run.scenario, report.run.seed)?;
+        let (_, digest) = write::write_document(&dir, &report)?;
+        write::write_document(&dir, &self.meta(&clock))?;
+        let mut kept = simulator::suite::item(&item.origin.parsed, &outcome, &report, digest);
+        let hit_budget = report.run.end_reason.is_machine_limit();
+        kept.input_digest = if hit_budget { None } else { item.input_digest.clone() };
+        let entry = Entry { item: kept, wall_us: Some(clock.wall_us()) };
+        if let Some(journal) = self.journal {
+            journal.add(&entry)?;
+        }
+        let recording = if keeps_report { page::recording(&outcome) } else { None };
+        Ok(RunResult {
+            entry,
+            impact: Impact::of(&report),
+            report: keeps_report.then_some(report),
+            recording,
+            metrics: self.naming.map(|naming| Metrics::of(&outcome, naming)),
+            suggestions: if keeps_report { suggestions } else { Vec::new() },
+        })
+    }
+
+    fn simulate(&self, item: &Item) -> Result<(RunOutcome, Report, Vec<Suggestion>), Failure> {
+        let setup = RunSetup::kafka();
+        let changed = self.alerts.map(|_| without_alerts(item.plan.clone()));
+        let plan = changed.as_ref().unwrap_or(&item.plan);
+        let comparison =
+            if self.checks_determinism { Some(determinism::check(plan, &setup, self.options)) } else { None };
+        let Simulation { mut report, suggestions, outcome } =
+            Simulation::of_plan(&item.origin, plan, self.options);
+        if let Some(rules) = self.alerts {
+            alerts::add(rules, &item.plan, &outcome, &mut report)?;
+        }
+        let mut report = verify_consistency(report);
+        match comparison {
+            Some(Comparison::Differs(divergence)) => {
+                mark_nondeterministic(&mut report, describe(&divergence))
+            }
+            Some(Comparison::Same { fingerprint }) if fingerprint != outcome.fingerprint => {
+                mark_nondeterministic(
+                    &mut report,
+                    "the first two runs matched, but a third did not".to_owned(),
+                );
+            }
+            _ => {}
+        }
+        Ok((outcome, report, suggestions))
+    }
+
+    fn meta(&self, clock: &Stopwatch) -> RunMeta {
+        RunMeta {
+            wall_us: clock.wall_us(),
+            // CPU time is measured per process, so with several workers it cannot be attributed to one
+            // run.
+            cpu_us: if self.workers <= 1 { clock.cpu_us() } else { 0 },
+            host: Host { os: std::env::consts::OS.to_owned(), arch: std::env::consts::ARCH.to_owned() },
+            rustc: env!("CARGO_PKG_RUST_VERSION").to_owned(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            workers: self.workers as u64,
+            ..RunMeta::new()
+        }
+    }
+}
+
+/// Marks an inconsistent report as an internal error, with a warning for each inconsistency.
+pub fn verify_consistency(mut report: Report) -> Report {
+    let contradictions = report.contradictions();
+    if !contradictions.is_empty() {
+        report.exit_code = Exit::Internal.code();
+        for contradiction in contradictions {
+            let message = format!("internal error, the report is inconsistent: {contradiction}");
+            eprintln!("kafkasim: {}: {message}", report.key());
+            report.run.warnings.push(message);
+        }
+    }
+    report
+}
+
+fn mark_nondeterministic(report: &mut Report, how: String) {
+    eprintln!("kafkasim: {}: two runs of this plan differ: {how}", report.key());
+    report.exit_code = worst([report.exit_code, Exit::Nondeterminism.code()]);
+    report.run.warnings.push(format!("two runs of this plan differ: {how}"));
+}
+
+/// Returns the most severe of these exit codes.
+pub fn worst(codes: impl IntoIterator<Item = u8>) -> u8 {
+    run::worst_exit_code(codes)
+}
+
+fn describe(divergence: &Divergence) -> String {
+    let line = |line: &Option<run::EventLine>| match line {
+        Some(line) => format!("event {} at {} us on {}: {}", line.event, line.at.0, line.host, line.what),
+        None => "the end of the run".to_owned(),
+    };
+    match &divergence.first {
+        Some([first, second]) => format!("one had {}; the other had {}", line(first), line(second)),
+        None => format!(
+            "fingerprints {} and {}, equal up to event {}",
+            divergence.fingerprints[0], divergence.fingerprints[1], divergence.agree_up_to
+        ),
+    }
+}
+
+/// Returns `<scenario>[@variant]/seed-<N>`.
+pub fn key(item: &Item) -> String {
+    let scenario = &item.origin.parsed.scenario;
+    let variant = scenario.variant.as_ref().map(|variant| format!("@{variant}")).unwrap_or_default();
+    format!("{}{variant}/seed-{}", scenario.name, item.plan.seed)
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::model::{Expected, Seed, Verdict};
+
+    use super::*;
+
+    fn a_report() -> Report {
+        let expected = Expected {
+            verdict: Verdict::Pass,
+            check: None,
+            accept: Vec::new(),
+            accept_causes: Vec::new(),
+            accepts_unfired: false,
+        };
+        Report::without_results(crate::tool(), reports::model::Scenario::default(), Seed(1), expected)
+    }
+
+    #[test]
+    fn an_inconsistent_report_is_an_internal_error() {
+        assert_eq!(verify_consistency(a_report()).exit_code, Exit::Inconclusive.code());
+        let mut report = a_report();
+        report.verdict = Verdict::Pass;
+        let report = verify_consistency(report);
+        assert_eq!(report.exit_code, Exit::Internal.code());
+        assert!(
+            report.run.warnings.iter().any(|warning| warning.starts_with("internal error")),
+            "{report:?}"
+        );
+    }
+
+    #[test]
+    fn nondeterminism_does_not_hide_an_internal_error() {
+        let mut report = a_report();
+        mark_nondeterministic(&mut report, "one saw more".to_owned());
+        assert_eq!(report.exit_code, Exit::Nondeterminism.code());
+        report.exit_code = Exit::Internal.code();
+        mark_nondeterministic(&mut report, "one saw more".to_owned());
+        assert_eq!(report.exit_code, Exit::Internal.code());
+    }
+}

@@ -1,0 +1,98 @@
+//! `--html`: writes and opens the HTML report of a run or a suite.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use reports::json::{self, Document};
+use reports::page::Recording;
+use reports::{Report, SuiteReport, write};
+pub use simulator::page::recording;
+
+use super::args::PageArgs;
+use super::{Exit, Failure};
+
+/// Verifies, before anything runs, that the output file of `option` is not a directory, a scenario or a
+/// report.
+pub fn validate_output(option: &str, file: Option<&Path>) -> Result<(), Failure> {
+    let Some(file) = file else { return Ok(()) };
+    let is_ours = |text: String| {
+        file.extension().is_some_and(|end| end == "toml") || text.starts_with("{\n  \"schema\": \"kafkasim.")
+    };
+    let why = if file.is_dir() || file.file_name().is_none() {
+        "expected a file, but this is a directory"
+    } else if file.is_file() && std::fs::read_to_string(file).is_ok_and(is_ours) {
+        "a scenario or a report would be overwritten; choose another file"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(Exit::Usage, format!("{option} {}: {why}", file.display())))
+}
+
+/// Writes the HTML page of a run, if `--html` is given.
+pub fn write_run(
+    args: &PageArgs,
+    report: &Report,
+    recording: Option<&Recording>,
+    about: &str,
+) -> Result<(), Failure> {
+    match (&args.html, recording) {
+        (Some(file), Some(recording)) => {
+            open_in_browser(args, &write(file, &reports::page::run(report, recording, about))?)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Writes the HTML page of a suite, if `--html` is given. `out` is the directory of its reports.
+pub fn write_suite(args: &PageArgs, suite: &SuiteReport, out: &Path) -> Result<(), Failure> {
+    match &args.html {
+        Some(file) => {
+            open_in_browser(args, &write(file, &reports::page::suite(suite, &out.display().to_string()))?)
+        }
+        None => Ok(()),
+    }
+}
+
+/// Writes the HTML page of a finished suite without repeating its runs. Returns `None` unless `--html`
+/// is given and `name` is a `suite.json`.
+pub fn write_finished_suite(args: &PageArgs, name: &str) -> Result<Option<Exit>, Failure> {
+    let source = Path::new(name);
+    if args.html.is_none() || source.file_name().is_none_or(|name| name != SuiteReport::FILE_NAME) {
+        return Ok(None);
+    }
+    let io = |error: String| Failure::new(Exit::Io, format!("{name}: {error}"));
+    let text = std::fs::read_to_string(source).map_err(|error| io(error.to_string()))?;
+    let suite: SuiteReport = json::read(&text).map_err(|error| io(error.to_string()))?;
+    let out = source.ancestors().nth(if suite.shard.is_some() { 2 } else { 1 });
+    write_suite(args, &suite, out.unwrap_or(Path::new("")))?;
+    Ok(Some(Exit::AsExpected))
+}
+
+/// Writes a file atomically.
+pub fn write(file: &Path, text: &str) -> Result<PathBuf, Failure> {
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    Ok(write::write_atomically(folder, &name, text.as_bytes())?)
+}
+
+/// Opens the page in a browser, if `--open` is given.
+pub fn open_in_browser(args: &PageArgs, file: &Path) -> Result<(), Failure> {
+    if args.open {
+        open(file.as_os_str());
+    }
+    Ok(())
+}
+
+/// Opens a file or a URL in a browser. A missing browser is only a warning.
+pub fn open(page: &OsStr) {
+    let program = match std::env::consts::OS {
+        "macos" => "open",
+        "windows" => "explorer",
+        _ => "xdg-open",
+    };
+    let started = Command::new(program).arg(page).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    if let Err(error) = started {
+        eprintln!("kafkasim: failed to open {} with {program}: {error}", page.display());
+    }
+}

@@ -1,0 +1,163 @@
+//! Outputs the report of a suite: terminal, HTML, JUnit and GitHub Actions.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use reports::SuiteReport;
+use reports::render::{self, github};
+use reports::write::{self, WriteError};
+use scenarios::Severity;
+use simulator::suite::{self, Entry, SuiteHeader};
+
+use super::args::{Format, PageArgs};
+use super::screen::Screen;
+use super::{Exit, Failure, page};
+
+/// The default of `--out`.
+pub const OUT: &str = "kafkasim-out";
+
+/// The output options of a suite.
+#[derive(Debug, Args)]
+pub struct Publish {
+    /// Write reports to this directory.
+    #[arg(long, value_name = "DIR", default_value = OUT)]
+    pub out: PathBuf,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    pub format: Format,
+    #[command(flatten)]
+    pub page: PageArgs,
+    /// Also write JUnit XML, with a test case for each scenario, variant and seed.
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+    /// Annotate scenario files in GitHub Actions, and append a summary to $GITHUB_STEP_SUMMARY (if
+    /// unset, write summary.md next to suite.json).
+    #[arg(long)]
+    pub github: bool,
+    /// Whether the runs are the seeds of one scenario, so that the summary begins with their worst verdict.
+    #[arg(skip)]
+    pub is_seed_range: bool,
+}
+
+impl Publish {
+    /// Validates the output files before anything runs. Deletes an old JUnit file, which a CI system
+    /// would treat as the result of this run.
+    pub(in crate::commands) fn prepare(&self) -> Result<(), Failure> {
+        page::validate_output("--html", self.page.html.as_deref())?;
+        page::validate_output("--junit", self.junit.as_deref())?;
+        if let Some(path) =
+            self.junit.clone().filter(|path| path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()))
+        {
+            std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })?;
+        }
+        Ok(())
+    }
+
+    /// Writes `suite.json` and the other requested outputs, prints the result and returns the exit code.
+    pub(in crate::commands) fn suite(
+        &self,
+        head: &SuiteHeader,
+        is_complete: bool,
+        entries: Vec<Entry>,
+        screen: &Screen,
+    ) -> Result<Exit, Failure> {
+        let times: BTreeMap<String, u64> =
+            entries.iter().filter_map(|entry| Some((entry.item.key.clone(), entry.wall_us?))).collect();
+        let suite = suite::report(head, is_complete, entries.into_iter().map(|entry| entry.item).collect());
+        let dir = head.directory(&self.out);
+        write::write_document(&dir, &suite)?;
+        page::write_suite(&self.page, &suite, &self.out)?;
+        if let Some(file) = &self.junit {
+            page::write(file, &render::junit(&suite, &|key| times.get(key).copied()))?;
+        }
+        match self.format {
+            Format::Json => screen.print_document(&suite)?,
+            Format::Human => {
+                let render = if self.is_seed_range { render::seed_range } else { render::suite };
+                screen.print(&render(&suite, &self.out.display().to_string(), &screen.style))?
+            }
+        };
+        if self.github {
+            self.annotate(&github::annotations(&suite, &folder()), screen)?;
+            summarise(&github::summary(&suite), &dir)?;
+        }
+        Ok(exit(&suite))
+    }
+
+    /// With `--github`, annotates each error in the scenario files at its line.
+    pub(in crate::commands) fn annotate_errors(
+        &self,
+        files: &[scenarios::Report],
+        screen: &Screen,
+    ) -> Result<(), Failure> {
+        if !self.github {
+            return Ok(());
+        }
+        for file in files {
+            let path = folder() + file.name.trim_start_matches("./");
+            for error in file.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error) {
+                let line = error.labels.first().and_then(|(place, _)| place.line_in(&file.source));
+                let message = format!("{}\n{}", error.message, error.help.as_deref().unwrap_or_default());
+                self.annotate(
+                    &github::annotation(&path, line.unwrap_or(1), error.code, message.trim_end()),
+                    screen,
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Prints workflow commands. The runner reads both streams, so with JSON output they go to standard
+    /// error.
+    fn annotate(&self, commands: &str, screen: &Screen) -> Result<(), Failure> {
+        match self.format {
+            Format::Json => eprint!("{commands}"),
+            Format::Human => _ = screen.print(commands)?,
+        }
+        Ok(())
+    }
+}
+
+fn exit(suite: &SuiteReport) -> Exit {
+    let exit = Exit::from_code(i32::from(suite::exit_code(suite)));
+    if suite.complete { exit } else { exit.and(Exit::Interrupted) }
+}
+
+/// Returns the working directory relative to the repository root, with a `/` after each component.
+fn folder() -> String {
+    let here = std::env::current_dir().unwrap_or_default();
+    let below = std::env::var_os("GITHUB_WORKSPACE").and_then(|root| here.strip_prefix(root).ok());
+    below.into_iter().flatten().map(|part| format!("{}/", part.display())).collect()
+}
+
+/// Appends to the step summary, which other commands of the step may already have written to.
+fn summarise(markdown: &str, dir: &Path) -> Result<(), WriteError> {
+    let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
+        return write::write_atomically(dir, "summary.md", markdown.as_bytes()).map(drop);
+    };
+    let file = std::fs::File::options().append(true).create(true).open(&path);
+    file.and_then(|mut file| file.write_all(markdown.as_bytes()))
+        .map_err(|source| WriteError::File { path, source })
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::model::{Outcome, Seed, SuiteItem};
+
+    use super::*;
+
+    #[test]
+    fn an_incomplete_suite_exits_as_interrupted() {
+        let of = |is_complete, outcome, exit_code| {
+            let item = SuiteItem { exit_code, outcome, ..SuiteItem::new("a", None, Seed(1)) };
+            suite::report(&SuiteHeader::default(), is_complete, vec![item])
+        };
+        assert_eq!(exit(&of(true, Outcome::AsExpected, 0)), Exit::AsExpected);
+        assert_eq!(exit(&of(true, Outcome::Unexpected, 1)), Exit::Unexpected);
+        assert_eq!(exit(&of(false, Outcome::Unexpected, 1)), Exit::Interrupted);
+        assert_eq!(exit(&of(false, Outcome::Unexpected, 70)), Exit::Internal);
+        assert!(render::junit(&of(false, Outcome::AsExpected, 0), &|_| None).contains("errors=\"1\""));
+    }
+}
