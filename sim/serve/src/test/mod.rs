@@ -1,6 +1,6 @@
 //! Runs a user's command as the instances of a scenario's `[[application]]`, on a clock that skips idle time.
 //!
-//! The cluster is that of [`crate::serve`]. Each instance is a host of the run, so faults, restart policies and checks
+//! The cluster is that of [`serve`](crate). Each instance is a host of the run, so faults, restart policies and checks
 //! treat it like any other client. This module needs Linux.
 //!
 //! | file | contents |
