@@ -38,7 +38,7 @@ jobs:
           path: kafkasim-out/times.json
           key: kafkasim-times-${{ github.run_id }}
           restore-keys: kafkasim-times-
-      - run: cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
+      - run: cp kafkasim-out/times.json kit/ 2>/dev/null || echo '{}' > kit/times.json
       - uses: actions/upload-artifact@v7
         with: { name: kit, path: kit, overwrite: true }
 

@@ -28,7 +28,7 @@ build:
         install -D -t "$CI_PROJECT_DIR/kit" target/release/kafkasim docs/guides/ci/corpus.sh
         cd "$CI_PROJECT_DIR"
       fi
-    - cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
+    - cp kafkasim-out/times.json kit/ 2>/dev/null || echo '{}' > kit/times.json
   artifacts: { paths: [kit] }
 
 suite:

@@ -96,5 +96,6 @@ fn merge_suite(shards: &Shards, publish: &Publish, screen: &Screen) -> Result<Ex
     let times = Times::of_last_run(&publish.out)?;
     let Merged { head, entries } = shards.merge_suite(&publish.out)?;
     times.update(&entries, &publish.out)?;
+    publish.annotate_invalid(&head, screen)?;
     publish.suite(&head, true, entries, screen)
 }

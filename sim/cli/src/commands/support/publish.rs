@@ -109,6 +109,22 @@ impl Publish {
         Ok(())
     }
 
+    /// With `--github`, annotates the first error of each file that the shards of a merge have found invalid.
+    pub(in crate::commands) fn annotate_invalid(
+        &self,
+        head: &SuiteHeader,
+        screen: &Screen,
+    ) -> Result<(), Failure> {
+        if !self.github {
+            return Ok(());
+        }
+        for file in &head.invalid {
+            let path = folder() + file.file.trim_start_matches("./");
+            self.annotate(&github::annotation(&path, file.line, "invalid scenario", &file.headline), screen)?;
+        }
+        Ok(())
+    }
+
     /// Prints workflow commands. The runner reads both streams, so with JSON output they go to standard
     /// error.
     fn annotate(&self, commands: &str, screen: &Screen) -> Result<(), Failure> {

@@ -207,6 +207,16 @@ fn ci_outputs_have_the_location_and_replay_command_of_each_failure() {
 }
 
 #[test]
+fn a_merge_annotates_the_invalid_files_of_its_shards() {
+    let invalid = TINY.replace("tiny", "invalid").replace("rate ", "rat ");
+    let dir = directory(&[("s/tiny.toml", TINY), ("s/invalid.toml", &invalid)]);
+    ends(dir.path(), "suite ./s --shard 1/1", 65);
+    let ended = ends(dir.path(), "merge kafkasim-out --github", 65);
+    let line = TINY.lines().position(|line| line.starts_with("rate")).unwrap() + 1;
+    assert!(ended.out.contains(&format!("::error file=s/invalid.toml,line={line},")), "{ended:?}");
+}
+
+#[test]
 fn invalid_input_is_rejected_before_anything_is_written() {
     let dir = directory(&[("s/tiny.toml", TINY), ("cut.json", "{\n\"schema\": ")]);
     for (option, code, why) in [
