@@ -1,5 +1,5 @@
 //! Runs a scenario's clients against a real cluster in real time, and records their results as a history for
-//! [`anomaly`].
+//! the crate `anomaly`.
 //!
 //! The clients are the state machines of [`engine::workload`], as in a simulation. One thread steps them all.
 //! Everything that blocks (a socket, the user's command, a metadata request) runs on its own thread and sends
