@@ -42,8 +42,6 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use broker::io::Address;
-use control::{Api, ControlOptions, Reporter};
-use data_dir::DataDir;
 use engine::host::{ExternalInput, PersistentDisk, Processes};
 use plan::seed::Seed;
 use plan::{HostId, Plan};
@@ -53,6 +51,9 @@ use reports::write::WriteError;
 use run::{ExternalIo, RunError, RunOutcome, ShowProgress, run_with_processes, serve};
 use scenarios::Parsed;
 use scenarios::model::{Distribution, Micros};
+
+use control::{Api, ControlOptions, Reporter};
+use data_dir::DataDir;
 pub use security::{Security, SecurityError};
 
 /// The default scenario, used if none is given.

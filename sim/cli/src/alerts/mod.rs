@@ -30,16 +30,17 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use reports::Report;
+use reports::model::AlertResults;
+use scenarios::model::{ExpectedAlert, Scenario};
+use simulator::metrics::{Metrics, Naming};
+
 use harm::Incident;
 use history::Evaluated;
 use promtool::Promtool;
-use reports::Report;
-use reports::model::AlertResults;
 use rules::RuleFile;
 pub use rules::seconds;
-use scenarios::model::{ExpectedAlert, Scenario};
 use scrape::{PHASES, SECOND};
-use simulator::metrics::{Metrics, Naming};
 
 /// The reason why alert rules cannot be evaluated.
 #[derive(Debug, thiserror::Error)]

@@ -42,6 +42,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
+
 pub use command::Cli;
 use support::screen::Screen;
 pub use support::{Exit, Failure, Stopwatch};

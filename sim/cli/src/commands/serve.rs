@@ -9,13 +9,14 @@ use clap::{Args, ValueEnum};
 use plan::Plan;
 use run::RunOutcome;
 use scenarios::{Overrides, Parsed};
-use security::SecurityArgs;
 use serve::control::{self, ControlOptions};
 use serve::{DEFAULT_SCENARIO, Security, ServeOptions, ServedCluster, remove_latency};
 use simulator::language::SERVED_LANGUAGE;
 use simulator::report::{ScenarioSource, report};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
+
+use security::SecurityArgs;
 
 use super::support::args::{MetricArgs, Modifiers, PageArgs, RUN_NAME};
 use super::support::batch::verify_consistency;

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use allocator as _;
-use budget::Budget;
 use kafkasim::tool;
 use libtest_mimic::{Arguments, Failed, Trial};
 use plan::Plan;
@@ -22,6 +21,8 @@ use scenarios::model::ExpectedVerdict;
 use scenarios::shipped::{self, ScenarioFile};
 use simulator::language::LANGUAGE;
 use simulator::report::{Reruns, ScenarioSource, report_with_suggestions};
+
+use budget::Budget;
 
 /// The fields that only reruns fill in. A case that expects one gets up to [`RERUNS`] of them.
 const RERUN_FIELDS: [&str; 2] = ["status", "reductions"];

@@ -20,6 +20,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use kafkasim::commands::support::screen::Screen;
 use kafkasim::commands::{Exit, Failure};
+
 use rows::ROWS;
 
 const HELP: &str = "\

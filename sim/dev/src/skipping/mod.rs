@@ -8,7 +8,6 @@ mod quiet;
 use std::path::PathBuf;
 
 use clap::Args;
-use comparison::{Comparison, Distance, QUANTITIES, compare};
 use kafkasim::commands::support::args::Jobs;
 use kafkasim::commands::support::progress::Progress;
 use kafkasim::commands::support::screen::Screen;
@@ -21,6 +20,8 @@ use run::suite;
 use search::findings::Reproduction;
 use search::random_scenarios::Problem;
 use simulator::language::LANGUAGE;
+
+use comparison::{Comparison, Distance, QUANTITIES, compare};
 
 const HELP: &str = "\
 Runs random scenarios with long quiet or loaded periods twice: with and without skipping. The verdicts, the causes, \

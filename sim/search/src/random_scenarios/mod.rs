@@ -40,12 +40,13 @@ mod trial;
 mod upgrade;
 mod zookeeper;
 
+use clap::ValueEnum;
+use plan::seed::Seed;
+
 pub(crate) use actions::messages;
 use base::BaseScenario;
-use clap::ValueEnum;
 use features::Features;
 pub use features::Kind;
-use plan::seed::Seed;
 pub use rng::SimRng;
 pub use trial::{Problem, Trial, labeled};
 

@@ -19,11 +19,12 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-pub use api::{Api, Reporter};
 use axum::extract::Request;
 use axum::middleware::map_request;
-pub use client::{ControlClient, ControlError};
 use tokio::runtime::Runtime;
+
+pub use api::{Api, Reporter};
+pub use client::{ControlClient, ControlError};
 
 use super::ServeError;
 use crate::http::{self, Token};

@@ -26,11 +26,12 @@ use std::process::ExitStatus;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use broker::time::{Duration, Instant};
-use clock::SharedClock;
 use engine::host::{ProcessChange, Processes};
+use plan::{HostId, Plan};
+
+use clock::SharedClock;
 pub use output::Echo;
 use output::OutputFile;
-use plan::{HostId, Plan};
 use process::Process;
 pub use standard::{Failures, StandardScenario};
 use threads::Threads;

@@ -17,9 +17,10 @@ use std::collections::BTreeMap;
 use broker::metrics::{Metric, NAN, Subject};
 use broker::time::Instant;
 use engine::world::{SAMPLE_INTERVAL, ScrapeTarget};
+use run::RunOutcome;
+
 pub use naming::{NameStyle, Naming};
 pub use plots::plots;
-use run::RunOutcome;
 pub use text::{exposition, open_metrics, reference};
 
 /// One time series.

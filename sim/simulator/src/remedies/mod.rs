@@ -13,11 +13,7 @@ pub mod cluster;
 mod editor;
 mod table;
 
-pub use change::Change;
 use checks::ExplainedAnomaly;
-pub use clients::mirror_keys;
-use cluster::ClusterTables;
-use editor::Editor;
 use reports::effects::{anomalies_of, members_of};
 use reports::model::{
     AdvisedChange, ChangeStatus, EffectLevel, EffectSubject, Report, RunEffect, WITHIN_LIMITS,
@@ -25,6 +21,11 @@ use reports::model::{
 use run::RunOutcome;
 use scenarios::Parsed;
 use scenarios::draft::Draft;
+
+pub use change::Change;
+pub use clients::mirror_keys;
+use cluster::ClusterTables;
+use editor::Editor;
 use table::Table;
 
 /// The number of effects that get advice, counted from the worst.

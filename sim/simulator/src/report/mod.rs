@@ -31,15 +31,16 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort_by_key;
 use checks::Measurements;
-pub use findings::node;
-pub use origin::{ScenarioSource, quoted, relative};
 use plan::Plan;
 use reports::effects::Limits;
 use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, Verdict, WITHIN_LIMITS};
-pub use reruns::{RerunEvent, Reruns};
 use run::RunOutcome;
 use scenarios::catalogue::Section;
 use scenarios::model::{Bound, ExpectedAlert, ExpectedVerdict, Micros};
+
+pub use findings::node;
+pub use origin::{ScenarioSource, quoted, relative};
+pub use reruns::{RerunEvent, Reruns};
 pub use trace::{TraceLevel, TracePrinter};
 
 use crate::remedies;

@@ -16,12 +16,13 @@ mod symptom;
 use plan::Plan;
 use plan::seed::Seed;
 use plan::trace::{EventData, WorldEvent};
-pub use regression::{RegressionStatus, regression};
 use reports::model::WITHIN_LIMITS;
 use run::{RunOptions, RunOutcome, RunSetup, simulate};
 use scenarios::Parsed;
 use scenarios::draft::Draft;
 use scenarios::model::Bound;
+
+pub use regression::{RegressionStatus, regression};
 pub use shrinker::{Shrinker, Size};
 pub use symptom::Symptom;
 
