@@ -12,7 +12,7 @@ use state::{CheckerConfig, EndOfRun, EventView, Model, ModelStep};
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::causes::{Causes, Observed};
 use crate::measure::{Meter, MeterObserver};
-use crate::tolerated::ExplainedAnomalies;
+use crate::harm::label::ExplainedAnomalies;
 use crate::{
     CHECKS, CheckDefinition, CheckResult, Coverage, Finding, Findings, Interest, Level, Measurements,
 };
@@ -351,7 +351,7 @@ impl Checker {
             )
         });
         let mut findings: Vec<_> = findings.into_iter().collect();
-        crate::tolerated::list_deletions_once(&mut findings, &self.model);
+        crate::harm::label::list_deletions_once(&mut findings, &self.model);
         CheckResults {
             findings,
             coverage: self.coverage.clone(),

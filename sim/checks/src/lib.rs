@@ -7,11 +7,12 @@
 //! made. A check never permits an anomaly itself: it reports it, and `causes/` decides whether a documented
 //! behaviour of Kafka explains it (`docs/concepts/verdicts-and-causes.md`).
 //!
-//! To add a check, define its type in `properties/` and add one row to [`CHECKS`].
+//! To add a check, define its type in `invariants/` or `harm/`, and add one row to [`CHECKS`].
 //!
 //! | module | contents |
 //! |---|---|
-//! | `properties/` | the checks, by subject |
+//! | `invariants/` | the checks of what holds in every configuration, by subject |
+//! | `harm/` | the checks of what applications experience, and the cause of each harm |
 //! | `catalogue/` | [`CHECKS`]: every check, in the order of the report |
 //! | `checker.rs` | [`Checker`], [`Check`], [`CheckResults`] |
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
@@ -19,7 +20,6 @@
 //! | `problem.rs` | [`Problem`]: what is wrong, as a variant of the enum of a check |
 //! | `anomaly.rs` | [`anomaly::ObservedAnomaly`]: what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
-//! | `tolerated.rs` | turns anomalies into violations, or into harm with a cause |
 //! | `measure/` | [`Measurements`]: availability, and the progress of readers |
 //! | `fixture/` | `TraceBuilder`: constructed traces for tests |
 //!
@@ -72,8 +72,8 @@ pub mod measure;
 #[cfg(test)]
 mod model_tests;
 mod problem;
-pub mod properties;
-mod tolerated;
+pub mod harm;
+pub mod invariants;
 
 pub use catalogue::{CHECKS, CheckDefinition, CheckKind, EvidenceKind};
 pub use causes::{Cause, CauseRow};
@@ -82,7 +82,7 @@ pub use findings::{ExplainedAnomaly, Finding, Findings, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::Measurements;
 pub use problem::Problem;
-pub use properties::limits::WithinLimits;
+pub use invariants::limits::WithinLimits;
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
 pub use state::Coverage;

@@ -6,7 +6,8 @@ use super::{CheckDefinition, CheckKind, always, row};
 use crate::EvidenceKind::{
     Ack, Append, Change, Fault, Heal, Lost, Overwrite, Quorum, Read, Restart, Role, Task, Truncation,
 };
-use crate::properties::{consumer, external, group, leader, log, producer, stream, transaction};
+use crate::harm::{self, external};
+use crate::invariants::{application, consumer, group, leader, log, producer, stream, transaction};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<log::AckedDurable>(
@@ -26,7 +27,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Lost, Overwrite, Read],
         always,
     ),
-    row::<producer::NoDuplicates>(
+    row::<harm::producer::NoDuplicates>(
         "no-duplicates",
         CheckKind::History,
         "each record is in the log at most once, as guaranteed to an idempotent producer",
@@ -35,7 +36,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckerConfig::has_producers,
     ).of_harm()
     .with_external(external::duplicated),
-    row::<producer::ProducerOrder>(
+    row::<harm::producer::ProducerOrder>(
         "producer-order",
         CheckKind::History,
         "a producer's records are in the log in the order they were sent, as guaranteed to an idempotent producer",
@@ -44,7 +45,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckerConfig::has_producers,
     ).of_harm()
     .with_external(external::reordered),
-    row::<producer::KeyOrder>(
+    row::<harm::producer::KeyOrder>(
         "key-order",
         CheckKind::History,
         "records with the same key go to the same partition, so they are read in order",
@@ -52,7 +53,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Append, Read],
         CheckerConfig::has_keys,
     ).of_harm(),
-    row::<producer::WritesSucceed>(
+    row::<harm::producer::WritesSucceed>(
         "writes-succeed",
         CheckKind::History,
         "every record that an application sends is acknowledged",
@@ -61,7 +62,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckerConfig::has_producers,
     ).of_harm()
     .with_external(external::failed_sends),
-    row::<producer::NoFatalErrors>(
+    row::<harm::producer::NoFatalErrors>(
         "no-fatal-errors",
         CheckKind::History,
         "no client exits with an error, and no static member is fenced",
@@ -69,7 +70,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_groups,
     ).of_harm(),
-    row::<external::ApplicationOutput>(
+    row::<harm::external::ApplicationOutput>(
         "application-output",
         CheckKind::History,
         "a real application has output for each input record, as often as it guarantees, and gives up no write or transaction",
@@ -77,7 +78,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart],
         |config| config.plan.runs_command,
     ).of_harm(),
-    row::<external::ApplicationRecovers>(
+    row::<application::ApplicationRecovers>(
         "application-recovers",
         CheckKind::Liveness,
         "a command exits only at a fault, is in no crash loop, and resumes after a fault without a restart",
@@ -85,7 +86,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         |config| config.plan.runs_command,
     ),
-    row::<consumer::ReadsMonotonic>(
+    row::<harm::consumer::ReadsMonotonic>(
         "reads-monotonic",
         CheckKind::History,
         "a consumer does not re-read or skip records, and does not reset its position from a valid offset",
@@ -182,7 +183,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
-    row::<group::GroupReadsAll>(
+    row::<harm::group::GroupReadsAll>(
         "group-reads-all",
         CheckKind::History,
         "every record below a group's committed offset was delivered to one of its members",
@@ -207,7 +208,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
-    row::<transaction::ExactlyOnce>(
+    row::<harm::transaction::ExactlyOnce>(
         "exactly-once",
         CheckKind::History,
         "each input record of a transactional application yields at most one delivered output record, and exactly one by the end",
@@ -231,7 +232,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_transactional_producers,
     ),
-    row::<transaction::TransactionsCommit>(
+    row::<harm::transaction::TransactionsCommit>(
         "transactions-commit",
         CheckKind::History,
         "the records of a transactional producer are committed, unless its application replays them",
@@ -239,7 +240,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_standalone_transactions,
     ).of_harm(),
-    row::<transaction::NoAbortedReads>(
+    row::<harm::transaction::NoAbortedReads>(
         "no-aborted-reads",
         CheckKind::History,
         "a read_committed consumer receives no records of aborted transactions",
@@ -252,7 +253,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         },
     ).of_harm()
     .with_external(external::aborted_reads),
-    row::<stream::StreamResults>(
+    row::<harm::stream::StreamResults>(
         "stream-results",
         CheckKind::History,
         "the final output of a stream application equals the result of its queries over the committed input",

@@ -7,8 +7,9 @@ use crate::EvidenceKind::{
     Ack, Append, Change, Cleaning, Commit, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read, Restart,
     Role, Truncation,
 };
-use crate::properties::migration::OfQuorum;
-use crate::properties::{
+use crate::harm;
+use crate::invariants::migration::OfQuorum;
+use crate::invariants::{
     assertions, consumer, isr, leader, liveness, log, metadata, producer, quorum, quota,
 };
 
@@ -381,7 +382,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Role],
         always,
     ).with_time_bound(),
-    row::<liveness::ReadersProgress>(
+    row::<harm::liveness::ReadersProgress>(
         "readers-progress",
         CheckKind::History,
         "a running consumer, group, share group or application that has readable records in a healthy cluster finishes a new one within a bound derived from its settings",

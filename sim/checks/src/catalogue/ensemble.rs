@@ -4,8 +4,8 @@ use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::EvidenceKind::{Fault, Heal, Quorum, Restart};
-use crate::properties::zk_mode::WithZooKeeper;
-use crate::properties::zookeeper::{
+use crate::invariants::zk_mode::WithZooKeeper;
+use crate::invariants::zookeeper::{
     CommitDurable, CommitOnQuorum, ElectionSafety, EnsembleCheck, EphemeralsLegal, ExpiryLegal,
     HistoriesAgree, Property,
 };

@@ -4,7 +4,7 @@ use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::EvidenceKind::{Change, Fault, Heal, Quorum, Restart};
-use crate::properties::migration;
+use crate::invariants::migration;
 use crate::{Check, Interest};
 
 /// The check of a run without a migration.

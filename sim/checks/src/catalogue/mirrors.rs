@@ -2,10 +2,11 @@
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::EvidenceKind::Fault;
-use crate::properties::mirror;
+use crate::harm;
+use crate::invariants::mirror;
 
 pub(super) const ROWS: &[CheckDefinition] = &[
-    row::<mirror::CopiesAll>(
+    row::<harm::mirror::CopiesAll>(
         "mirror-copies-all",
         CheckKind::History,
         "every record that a mirrored or lost cluster has acknowledged has a copy on another cluster",
@@ -14,7 +15,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         |config| config.has_mirrors,
     )
     .of_harm(),
-    row::<mirror::CopiesOnce>(
+    row::<harm::mirror::CopiesOnce>(
         "mirror-copies-once",
         CheckKind::History,
         "a mirrored partition has the committed records of its source once and in order",
@@ -55,7 +56,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault],
         |config| config.has_mirrors,
     ),
-    row::<mirror::FailoverReadsAll>(
+    row::<harm::mirror::FailoverReadsAll>(
         "failover-reads-all",
         CheckKind::History,
         "a group that moves to another cluster receives every record that it had not passed before",

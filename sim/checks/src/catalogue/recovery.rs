@@ -3,8 +3,9 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, always, row};
-use crate::properties::migration::OfQuorum;
-use crate::properties::{limits, liveness};
+use crate::harm;
+use crate::invariants::migration::OfQuorum;
+use crate::invariants::{limits, liveness};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<liveness::BrokersUnfenced>(
@@ -31,7 +32,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_controllers,
     ),
-    row::<liveness::WritesResolve>(
+    row::<harm::liveness::WritesResolve>(
         "writes-resolve",
         CheckKind::Liveness,
         "after faults heal, every send is either acknowledged or failed",
@@ -79,7 +80,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_controllers,
     ),
-    row::<liveness::GroupsConverge>(
+    row::<harm::liveness::GroupsConverge>(
         "groups-converge",
         CheckKind::Liveness,
         "after faults heal, every partition of a group is consumed by a running member, and consumed offsets are committed",
@@ -100,7 +101,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     },
     CheckDefinition {
         bounds: &[("settle_within", true)],
-        ..row::<liveness::Liveness>(
+        ..row::<harm::liveness::Liveness>(
             "liveness",
             CheckKind::Liveness,
             "after faults heal, the cluster settles within the time limit and consumers read to the end of the log",

@@ -4,7 +4,8 @@ use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::EvidenceKind::{self, Change, Fault, Heal, Restart, Share};
-use crate::properties::share;
+use crate::harm;
+use crate::invariants::share;
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Share];
 
@@ -13,7 +14,7 @@ fn has_dead_letters(config: &CheckerConfig) -> bool {
 }
 
 pub(super) const ROWS: &[CheckDefinition] = &[
-    row::<share::DeliversAll>(
+    row::<harm::share::DeliversAll>(
         "share-delivers-all",
         CheckKind::History,
         "a share group processes every record from its first start offset on, unless an application gives it up",

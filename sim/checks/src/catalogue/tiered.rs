@@ -4,7 +4,7 @@ use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::EvidenceKind::{self, Election, Fault, Heal, Restart, Tiering, Truncation};
-use crate::properties::tiered;
+use crate::invariants::tiered;
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Election, Truncation, Tiering];
 

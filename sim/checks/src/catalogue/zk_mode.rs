@@ -5,7 +5,7 @@ use state::CheckerConfig;
 use super::{CheckDefinition, CheckKind, row};
 use crate::Check;
 use crate::EvidenceKind::{self, Change, Fault, Heal, Proposal, Restart, Role};
-use crate::properties::zk_mode::{self, Converges, OfZkController, WithZooKeeper};
+use crate::invariants::zk_mode::{self, Converges, OfZkController, WithZooKeeper};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Proposal, Role];
 

@@ -216,7 +216,7 @@ impl GroupMeter {
 mod tests {
 
     use checks::fixture::{CONSUMER, TraceBuilder, batch, partition, values};
-    use checks::properties::group::fixture::{GROUP, group_config};
+    use checks::invariants::group::fixture::{GROUP, group_config};
 
     use super::*;
     use crate::tests::diagnosed;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use broker::collections::VecMap;
 use broker::ids::TopicPartition;
 use broker::time::Instant;
-use checks::properties::stream::{committed_records, partitions};
+use checks::invariants::stream::{committed_records, partitions};
 use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, TraceEvent, WorldEvent};

@@ -9,7 +9,7 @@ use broker::trace::{Observation, TransactionState};
 use broker::wire::{ClientError, ErrorCode};
 use checks::Measurements;
 use checks::measure::micros;
-use checks::properties::stream::{committed_records, partitions};
+use checks::invariants::stream::{committed_records, partitions};
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, KeyHash};

@@ -1,7 +1,7 @@
 //! Tests of stalls and lag on constructed traces.
 
 use checks::fixture::{TraceBuilder, batch, partition, values};
-use checks::properties::group::fixture::{GROUP, group_config};
+use checks::invariants::group::fixture::{GROUP, group_config};
 use reports::model::{Group, StallKind};
 
 use crate::tests::diagnosed;

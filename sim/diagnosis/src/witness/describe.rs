@@ -132,7 +132,7 @@ impl StepFormatter<'_> {
                 (format!("resumes reading {partition} at {offset} ({reason:?})"), Some(*offset))
             }
             HistoryEvent::External(ExternalEvent::Fetched { client, fetched }) => {
-                let place = checks::properties::external::describe(&fetched.partition, &fetched.offsets);
+                let place = checks::harm::external::describe(&fetched.partition, &fetched.offsets);
                 (format!("client {client} receives {place}"), None)
             }
             HistoryEvent::External(ExternalEvent::Positioned { client, partition, offset }) => {

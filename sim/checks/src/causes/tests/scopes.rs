@@ -13,7 +13,7 @@ use super::tiered::{divergent_remote_read, stale_upload_offset, tiering_reenable
 use super::{assert_explained, assert_unexplained, under_replicated};
 use crate::Finding;
 use crate::fixture::*;
-use crate::properties::group::fixture::group_config;
+use crate::invariants::group::fixture::group_config;
 
 /// Where the anomaly of a trace is, relative to the label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -99,13 +99,17 @@ fn each_module_of_the_engine_uses_only_lower_layers() {
 }
 
 #[test]
-fn no_property_can_see_the_causes() {
+fn no_check_can_see_the_causes() {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../checks/src");
     let mut found = Vec::new();
-    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../checks/src/properties"), &mut found);
+    files(&source.join("invariants"), &mut found);
+    files(&source.join("harm"), &mut found);
+    // These files give the anomalies of the checks their causes.
+    found.retain(|file| !["label.rs", "settle.rs", "value.rs"].iter().any(|name| file.ends_with(name)));
     for file in found {
         let text = std::fs::read_to_string(&file).unwrap();
         let used = modules_used(text.split("#[cfg(test)]\nmod tests {").next().unwrap());
-        assert!(!used.iter().any(|name| name == "causes" || name == "tolerated"), "{}", file.display());
+        assert!(!used.iter().any(|name| name == "causes"), "{}", file.display());
     }
 }
 

@@ -1,0 +1,15 @@
+//! Checks of the records and offsets that consumers receive.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `offsets.rs` | `offsets-consistent` |
+//! | `truncation.rs` | `truncation-noticed` |
+//! | `visible.rs` | `high-watermark-visible` |
+
+mod offsets;
+mod truncation;
+mod visible;
+
+pub use offsets::OffsetsConsistent;
+pub use visible::HighWatermarkVisible;
+pub use truncation::TruncationNoticed;
