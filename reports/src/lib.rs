@@ -11,7 +11,6 @@
 //! | module | contents |
 //! |---|---|
 //! | [`model`] | the documents: run report, suite report, sweep, certificate and others |
-//! | [`effects`] | the effects of a run, derived from its measurements |
 //! | [`json`] | reading and writing canonical JSON |
 //! | [`digest`] | `b3:` digests of bytes and documents |
 //! | [`write`](mod@write) | the output directory layout, and atomic file writes |
@@ -39,7 +38,6 @@
 //! ```
 
 pub mod digest;
-pub mod effects;
 pub mod json;
 pub mod model;
 pub mod page;

@@ -20,7 +20,7 @@ pub struct AlertResults {
     /// Every alert of the file, in its order. Rules with the same name are one alert.
     pub alerts: Vec<Alert>,
     /// The harmful effects of the run with their alerts, the worst first.
-    pub harms: Vec<Harm>,
+    pub harms: Vec<AlertedEffect>,
     /// The entries of `[expect] alerts`, with their results.
     pub expectations: Vec<AlertExpectation>,
 }
@@ -90,7 +90,7 @@ pub struct Period {
 /// One harmful effect, and the alerts around it. They are related only by their times.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Harm {
+pub struct AlertedEffect {
     /// The index of the effect in `effects`.
     pub effect: usize,
     /// The effect with its subject, e.g. `topic orders: no writes for 185s`.

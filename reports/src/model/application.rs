@@ -15,7 +15,7 @@ pub struct Stall {
     /// What did not advance.
     pub kind: StallKind,
     /// The partition, as `topic/index`.
-    pub partition: String,
+    pub partition: super::PartitionName,
     /// The number of other partitions whose records waited for the same reason during at least half of the period,
     /// and for at least 10 s.
     #[serde(default)]

@@ -1,16 +1,10 @@
-//! The results of the checks: violations with their witnesses, anomalies and panics.
+//! The results of the checks: violations with their witnesses, and panics.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CauseKind, Offset};
-
-/// The location of an anomaly of the metadata in ZooKeeper, in place of a partition.
-pub const ZNODES: &str = "znodes of ZooKeeper";
-
-/// The location of the breakdown of a migration to KRaft, in place of a partition.
-pub const MIGRATION: &str = "migration to KRaft";
+use super::{CauseKind, Offset, PartitionName};
 
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +102,7 @@ impl fmt::Display for CheckResult {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Witness {
     /// The partition on which the check was violated, as `topic/index`.
-    pub partition: Option<String>,
+    pub partition: Option<PartitionName>,
     /// The first and the last affected offset, inclusive.
     pub offsets: Option<[Offset; 2]>,
     /// A sample of the affected record keys.
@@ -163,134 +157,6 @@ impl Step {
             hw: None,
             leo: None,
         }
-    }
-}
-
-/// A kind of anomaly that a client can observe.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum Anomaly {
-    /// Acknowledged records are lost.
-    #[default]
-    Lost,
-    /// Records are duplicated in the log.
-    Duplicated,
-    /// Records of one producer or one key are stored or consumed in a different order than they were sent.
-    Reordered,
-    /// Acknowledged records are in the log, but a group will never consume them.
-    Unread,
-    /// An application consumed records of aborted transactions.
-    Aborted,
-    /// Records are corrupted on disk where Kafka would not detect it, and would serve them.
-    Damaged,
-    /// Sends failed or ended with an unknown outcome.
-    Failed,
-    /// A partition, the metadata quorum or a process never recovers. The count is of those, not of records.
-    Unavailable,
-    /// Committed records are missing on a running follower that does not catch up.
-    Unreplicated,
-}
-
-impl Anomaly {
-    /// All kinds of anomaly, most severe first.
-    pub const ALL: [Anomaly; 9] = [
-        Anomaly::Lost,
-        Anomaly::Duplicated,
-        Anomaly::Reordered,
-        Anomaly::Unread,
-        Anomaly::Aborted,
-        Anomaly::Damaged,
-        Anomaly::Failed,
-        Anomaly::Unavailable,
-        Anomaly::Unreplicated,
-    ];
-
-    /// Returns whether it harms records. An outage or a lagging follower alone is only a warning.
-    pub fn is_harm(self) -> bool {
-        !matches!(self, Anomaly::Unavailable | Anomaly::Unreplicated)
-    }
-
-    /// Returns the name used in JSON and in a parsed `[expect] accept` list.
-    pub fn name(self) -> &'static str {
-        match self {
-            Anomaly::Lost => "lost",
-            Anomaly::Duplicated => "duplicated",
-            Anomaly::Reordered => "reordered",
-            Anomaly::Unread => "unread",
-            Anomaly::Aborted => "aborted",
-            Anomaly::Damaged => "damaged",
-            Anomaly::Failed => "failed",
-            Anomaly::Unavailable => "unavailable",
-            Anomaly::Unreplicated => "unreplicated",
-        }
-    }
-}
-
-impl fmt::Display for Anomaly {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
-
-/// An anomaly that violates no invariant, such as lost, duplicated or reordered records.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct ReportedAnomaly {
-    /// The kind of anomaly.
-    #[serde(default)]
-    pub anomaly: Anomaly,
-    /// The documented behaviour of Kafka that explains the anomaly.
-    #[serde(default)]
-    pub cause: Option<CauseKind>,
-    /// The partition, as `topic/index`. An anomaly of something else has a topic, `group ID`,
-    /// `znodes of ZooKeeper` or `migration to KRaft` here.
-    pub partition: String,
-    /// The first and the last affected offset, inclusive.
-    pub offsets: [Offset; 2],
-    /// The number of affected records.
-    pub count: u64,
-    /// The setting or condition that explains the anomaly, e.g. `unclean.leader.election.enable=true`.
-    pub reason: String,
-    /// For failed sends and unavailable partitions, the root cause of the outage, if it is known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outage: Option<super::WaitReason>,
-    /// The kind of its effect, if that is more exact than `anomaly`. Omitted otherwise.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub effect: Option<super::EffectKind>,
-    /// Whether MirrorMaker wrote the records, as copies or as its own state. They count as internal records. A record
-    /// that stays without a copy has an entry of its own, under its source partition.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_written_by_mirror: bool,
-    /// The faults and events that led to the anomaly.
-    pub responsible: Vec<ResponsibleEvent>,
-}
-
-/// An event that led to an anomaly: a fault, or a consequence such as an unclean election.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct ResponsibleEvent {
-    /// The fault's id and occurrence, e.g. `crash#1`; null if the event is not itself a fault.
-    pub fault: Option<String>,
-    /// The event's sequence number in the run, as `replay --until` takes it.
-    pub event: u64,
-    /// The simulated time of the event, in microseconds.
-    pub t_us: u64,
-    /// A description of the event.
-    pub description: String,
-    /// The node or partition with which `description` begins, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub subject: Option<String>,
-    /// The description without `subject`.
-    pub action: String,
-}
-
-impl ResponsibleEvent {
-    /// Creates an event whose description is `subject: action`, or only the action.
-    pub fn new(fault: Option<String>, event: u64, t_us: u64, subject: Option<String>, action: &str) -> Self {
-        let description =
-            subject.as_ref().map_or_else(|| action.to_owned(), |subject| format!("{subject}: {action}"));
-        ResponsibleEvent { fault, event, t_us, description, subject, action: action.to_owned() }
     }
 }
 

@@ -133,7 +133,7 @@ impl Quantity {
         match self {
             Lost | Duplicated | Reordered | KeyMoved | Failed | Skipped | Offline => ObservedVerdict::Anomaly,
             Unsent | Pending | Exited => ObservedVerdict::Warning,
-            NoWritesMs | NoReadsMs if value > crate::effects::WARNING_US / 1000 => ObservedVerdict::Warning,
+            NoWritesMs | NoReadsMs if value > super::WARNING_US / 1000 => ObservedVerdict::Warning,
             NoWritesMs | NoReadsMs | Redelivered => ObservedVerdict::Pass,
         }
     }

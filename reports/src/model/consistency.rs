@@ -19,8 +19,16 @@ impl Report {
         }
         // Only a loss needs a responsible event. A setting alone can explain the other anomalies.
         let lost = self.anomalies.iter().filter(|loss| loss.anomaly == Anomaly::Lost);
-        for loss in lost.filter(|loss| loss.responsible.is_empty()) {
-            out.push(format!("the loss on {} has no responsible event", loss.partition));
+        for loss in lost.clone().filter(|loss| loss.responsible.is_empty()) {
+            out.push(format!("the loss on {} has no responsible event", loss.subject));
+        }
+        let listed: u64 = lost.filter(|loss| loss.effect.is_none()).map(|loss| loss.count).sum();
+        if let Some(total) = self.figures.records.get(Anomaly::Lost.name())
+            && listed > *total
+        {
+            out.push(format!(
+                "the anomalies have {listed} lost records, expected at most the {total} of the figures"
+            ));
         }
         if let Some(ledger) = &self.ledger
             && ledger.accounted() != self.clients.produced

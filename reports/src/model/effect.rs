@@ -8,6 +8,12 @@ use super::{Anomaly, CauseKind, DelayKind, NoticeKind, WaitReason};
 use crate::render::counted;
 use crate::time::rounded_seconds;
 
+/// The length of a stall, an outage or a backlog above which it is a warning, unless the scenario sets a limit, in
+/// microseconds.
+pub const WARNING_US: u64 = 60_000_000;
+/// The shortest wait that is reported, in microseconds. Every producer waits briefly for its first metadata.
+pub const MIN_REPORTED_US: u64 = 1_000_000;
+
 /// What one subject has experienced for one reason. A time is the longest one, and a count is the total.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -52,6 +58,13 @@ pub struct Figures {
     pub records: std::collections::BTreeMap<String, u64>,
     /// The longest time for which an application could not write, read or query; 0 if no wait reached a second.
     pub longest_outage_us: u64,
+}
+
+impl Figures {
+    /// Returns the total that includes an effect, if that counts harmed records of applications.
+    pub fn records_of(&self, effect: &RunEffect) -> Option<u64> {
+        self.records.get(&effect.kind.name()).copied().filter(|_| effect.unit == EffectUnit::Records)
+    }
 }
 
 /// What an effect is about. A topic or group of a further cluster ends with `@NAME`.
@@ -141,7 +154,7 @@ pub enum EffectUnit {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum EffectKind {
-    /// Records have no copy on the target of their flow. `accept` names it `lost`, like the next eight.
+    /// Records have no copy on the target of their flow. `accept` names it `lost`, like the next ten.
     NotMirrored,
     /// A leader has lacked records or could not serve them, but a copy exists at the end of the run.
     Missing,
@@ -159,6 +172,10 @@ pub enum EffectKind {
     MissingOutput,
     /// A topic that a command must write is empty.
     EmptyOutput,
+    /// Committed offsets of a group are lost. Only an entry of `anomalies` has this kind: its effect is `lost`, in offsets.
+    OffsetsLost,
+    /// Metadata, or records that Kafka or MirrorMaker has written, are lost. Only an entry of `anomalies` has this kind too.
+    InternalStateLost,
     /// Input records of a real application have several outputs. `accept` names it `duplicated`.
     RepeatedOutput,
     /// Sends ended without an acknowledgement, and may have been written. `accept` names it `failed`.
@@ -247,6 +264,7 @@ impl EffectKind {
                 Some(Anomaly::Lost)
             }
             EffectKind::MissingOutput | EffectKind::EmptyOutput => Some(Anomaly::Lost),
+            EffectKind::OffsetsLost | EffectKind::InternalStateLost => Some(Anomaly::Lost),
             EffectKind::RepeatedOutput => Some(Anomaly::Duplicated),
             EffectKind::UnknownOutcome => Some(Anomaly::Failed),
             _ => None,
@@ -277,6 +295,7 @@ impl EffectKind {
             EffectKind::Dropped => "dropped",
             EffectKind::MissingOutput => "missing from the output",
             EffectKind::EmptyOutput => "no output",
+            EffectKind::OffsetsLost | EffectKind::InternalStateLost => "lost",
             EffectKind::RepeatedOutput => "repeated in the output",
             EffectKind::UnknownOutcome => "with unknown outcome",
             EffectKind::Unsent => "unsent",
@@ -345,7 +364,12 @@ impl EffectUnit {
 impl RunEffect {
     /// Returns whether both measure the same thing, for whatever reason.
     pub fn measures_same(&self, other: &RunEffect) -> bool {
-        (self.kind, self.unit) == (other.kind, other.unit) && self.subject.overlaps(&other.subject)
+        self.is_counted_with(other) && self.subject.overlaps(&other.subject)
+    }
+
+    /// Returns whether both belong to one total.
+    pub fn is_counted_with(&self, other: &RunEffect) -> bool {
+        (self.kind, self.unit) == (other.kind, other.unit)
     }
 
     /// Returns why it happened, as far as that is known.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Availability, Failover, IsrChange};
+use super::{Availability, Failover, IsrChange, PartitionName};
 use crate::stats::Quantiles;
 
 /// Statistics over all failovers of a run.
@@ -57,7 +57,7 @@ impl FailoverSummary {
     /// Computes the statistics of one run.
     pub fn of(
         failovers: &[Failover],
-        availability: &BTreeMap<String, Availability>,
+        availability: &BTreeMap<PartitionName, Availability>,
         isr_changes: &[IsrChange],
     ) -> FailoverSummary {
         let quantiles = |duration: &dyn Fn(&Failover) -> Option<u64>| {
@@ -221,7 +221,8 @@ mod tests {
     fn the_summary_covers_all_failovers_and_isr_changes() {
         let failovers = [failover(30, false), failover(10, true), failover(20, false)];
         let lasted = Availability { leaderless_us: 7, unwritable_us: 9, ..Availability::default() };
-        let availability = BTreeMap::from([("a/0".to_owned(), lasted.clone()), ("a/1".to_owned(), lasted)]);
+        let availability =
+            BTreeMap::from([0, 1].map(|index| (PartitionName::new("a", index), lasted.clone())));
         let isr = [
             change(&[0, 1, 2], &[1, 2], "fenced"),
             change(&[0, 1, 2], &[1, 2, 3], "reassignment"),

@@ -22,10 +22,12 @@
 //! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
 //! | `advice.rs` | [`AdvisedChange`] | advice, and the results of reruns |
 //! | `seeds.rs` | [`SeedResult`], [`ResultKind`] | the results of the other seeds |
-//! | `effect.rs` | [`RunEffect`] | the rows of the summary |
+//! | `effect.rs`, `rank.rs` | [`RunEffect`], [`rank`](fn@rank) | the rows of the summary, and their order |
 //! | `alert.rs` | [`AlertResults`] | what Prometheus alert rules did |
 //! | `wait.rs` | [`WaitReason`] | why a client makes no progress |
-//! | `check.rs` | [`Check`], [`Witness`], [`Anomaly`], [`ReportedAnomaly`] | the results of the checks |
+//! | `check.rs` | [`Check`], [`Witness`] | the results of the checks |
+//! | `anomaly.rs` | [`Anomaly`], [`ReportedAnomaly`] | each harm, with its cause |
+//! | `subject.rs`, `partition.rs` | [`HarmSubject`], [`PartitionName`] | subjects, which are texts only in JSON |
 //! | `operations.rs` | [`Operations`], [`ProcessExit`] | process exits; faults that were kept, undone or cut short |
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | cluster events and availability |
 //! | `external.rs` | the totals of external clients |
@@ -42,6 +44,7 @@
 
 mod advice;
 mod alert;
+mod anomaly;
 mod application;
 mod cause;
 mod certificate;
@@ -62,11 +65,14 @@ mod mirror;
 mod museum;
 mod number;
 mod operations;
+mod partition;
+mod rank;
 mod run;
 mod run_meta;
 mod seeds;
 mod share;
 mod stream;
+mod subject;
 mod suite;
 mod sweep;
 mod tiered;
@@ -75,17 +81,16 @@ mod wait;
 
 pub use advice::{AdvisedChange, ChangeStatus, Edit, Reduction, RerunResult, SeedRerun};
 pub use alert::{
-    Alert, AlertDelay, AlertExpectation, AlertResults, AlertState, FirstAlert, Harm, Period, ResolvedAlert,
+    Alert, AlertDelay, AlertExpectation, AlertResults, AlertState, AlertedEffect, FirstAlert, Period,
+    ResolvedAlert,
 };
+pub use anomaly::{Anomaly, ReportedAnomaly, ResponsibleEvent};
 pub use application::{
     DropKind, DroppedRecords, Notice, NoticeKind, Stall, StallKind, Truncation, WITHIN_LIMITS,
 };
 pub use cause::CauseKind;
 pub use certificate::{Certificate, FaultTypeResult};
-pub use check::{
-    Anomaly, Check, CheckLevel, CheckResult, MIGRATION, Panic, ReportedAnomaly, ResponsibleEvent, Skipped,
-    Step, Witness, ZNODES,
-};
+pub use check::{Check, CheckLevel, CheckResult, Panic, Skipped, Step, Witness};
 pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{
     Availability, ControllerElection, ControllerOutage, Elections, Failover, IsrChange, Window,
@@ -95,7 +100,9 @@ pub use confirmation::{
     ObservedVerdict, Quantity, RealRun, SimulatedVerdict,
 };
 pub use delay::{Delay, DelayKind};
-pub use effect::{EffectKind, EffectLevel, EffectSubject, EffectUnit, Figures, RunEffect};
+pub use effect::{
+    EffectKind, EffectLevel, EffectSubject, EffectUnit, Figures, MIN_REPORTED_US, RunEffect, WARNING_US,
+};
 pub use external::{
     ApplicationInput, ApplicationOutput, ApplicationResult, ApplicationStall, ApplicationStallKind,
     Comparison, ExternalClient, ExternalClients, ExternalGroup, RepeatedEviction, TransactionTotals,
@@ -111,11 +118,15 @@ pub use mirror::{
 pub use museum::{DefectResult, ExploreResult, MuseumReport};
 pub use number::{Offset, ParseNumberError, Seed};
 pub use operations::{MigrationMilestone, Operations, ProcessExit, RecreatedTopic, StuckOperation};
+pub(crate) use partition::is_internal_topic;
+pub use partition::{ParsePartitionError, PartitionName};
+pub use rank::rank;
 pub use run::{ClusterDetails, Report, RunDetails};
 pub use run_meta::{Host, RunMeta};
 pub use seeds::{MAX_SEEDS, ResultKind, SeedResult};
 pub use share::ShareGroup;
 pub use stream::{PullQueries, PullQueryOutage, QueryResult, Stream, TaskMigration};
+pub use subject::HarmSubject;
 pub use suite::{FailureDetails, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport, scenario_key};
 pub use sweep::{Axis, Cell, CellState, Distribution, Measure, Statistic, SweepReport, Unit};
 pub use tiered::{RemoteReadStall, TieredTopic};

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Availability, Check, CheckResult, Clients, Config, Coverage, Elections, EndReason, Expected, Failover,
-    FailoverSummary, Fault, Fingerprint, Goal, IsrChange, Outcome, Panic, ReportedAnomaly, Reproduce,
-    Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
+    FailoverSummary, Fault, Fingerprint, Goal, IsrChange, Outcome, Panic, PartitionName, ReportedAnomaly,
+    Reproduce, RunEffect, Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
 };
 
 /// The complete result of one run. The same build, scenario and command line always give the same bytes.
@@ -34,6 +34,7 @@ pub struct Report {
     #[serde(default)]
     pub changes: Vec<super::AdvisedChange>,
     /// The losses, duplicates and other anomalies that the effects add up, each with its offsets and the responsible events.
+    #[serde(deserialize_with = "super::anomaly::read_all")]
     pub anomalies: Vec<ReportedAnomaly>,
     /// What has become of every record; null if the run had no checker.
     #[serde(default)]
@@ -115,7 +116,7 @@ pub struct ClusterDetails {
     #[serde(default)]
     pub failover_summary: FailoverSummary,
     /// The availability of each partition, by `topic/index`.
-    pub availability: BTreeMap<String, Availability>,
+    pub availability: BTreeMap<PartitionName, Availability>,
     /// The ISR changes, in chronological order.
     pub isr_changes: Vec<IsrChange>,
     /// The truncations of partition replicas, in chronological order.
@@ -148,6 +149,17 @@ impl Report {
     /// Returns the anomalies that harm records.
     pub fn harm(&self) -> impl Iterator<Item = &ReportedAnomaly> {
         self.anomalies.iter().filter(|entry| entry.anomaly.is_harm())
+    }
+
+    /// Returns the entries of `anomalies` that an effect adds up, with their indexes.
+    pub fn anomalies_of(&self, effect: &RunEffect) -> impl Iterator<Item = (usize, &ReportedAnomaly)> {
+        self.anomalies.iter().enumerate().filter(|(_, entry)| entry.is_part_of(effect))
+    }
+
+    /// Returns the index of the effect to which an effect of another seed belongs.
+    pub fn row_of(&self, effect: &RunEffect) -> Option<usize> {
+        let exact = self.effects.iter().position(|row| row.is_like(effect) && row.wait == effect.wait);
+        exact.or_else(|| self.effects.iter().position(|row| row.is_like(effect)))
     }
 
     /// Creates a report without results. It is inconclusive, with exit code 2, so that it cannot pass if a

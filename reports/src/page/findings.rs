@@ -2,8 +2,7 @@
 
 use serde::Serialize;
 
-use crate::effects::anomalies_of;
-use crate::model::{CheckLevel, Report, ResponsibleEvent, Step};
+use crate::model::{CheckLevel, HarmSubject, Report, ResponsibleEvent, Step};
 use crate::render::{style::Tone, timeline, verdict, witness};
 
 /// A violation, a panic or an anomaly.
@@ -14,8 +13,9 @@ pub(super) struct Finding {
     name: String,
     /// A one-sentence summary.
     text: String,
-    /// The affected partition as `topic/index`, if any.
-    pub partition: Option<String>,
+    /// What is affected, if that is known.
+    #[serde(rename = "partition")]
+    pub subject: Option<HarmSubject>,
     /// The source of the violated rule.
     spec: Option<String>,
     /// The event at which the finding was observed.
@@ -59,7 +59,7 @@ pub(super) fn collect(report: &Report) -> Vec<Finding> {
         kind: Kind::Violated,
         name: format!("panic of {}", panic.node),
         text: panic.text(),
-        partition: None,
+        subject: None,
         spec: None,
         event: panic.event,
         t_us: panic.t_us,
@@ -79,7 +79,7 @@ fn violated(report: &Report) -> impl Iterator<Item = Finding> {
             text: verdict::check_summary(check),
             event: shown.map_or(report.run.fingerprint.events, |step| step.event),
             t_us: shown.map_or(report.run.time.end_us, |step| step.t_us),
-            partition: witness.partition,
+            subject: witness.partition.map(HarmSubject::Partition),
             spec: witness.spec,
             steps: witness.steps.iter().map(of_step).collect(),
         }
@@ -97,7 +97,7 @@ fn of_step(step: &Step) -> FindingEvent {
 
 fn harm(report: &Report) -> impl Iterator<Item = Finding> {
     report.effects.iter().filter_map(|effect| {
-        let losses: Vec<_> = anomalies_of(effect, report).map(|(_, loss)| loss).collect();
+        let losses: Vec<_> = report.anomalies_of(effect).map(|(_, loss)| loss).collect();
         let mut steps: Vec<_> = losses.iter().flat_map(|loss| &loss.responsible).map(of_cause).collect();
         steps.sort_by_key(|step| step.event);
         steps.dedup();
@@ -106,7 +106,7 @@ fn harm(report: &Report) -> impl Iterator<Item = Finding> {
             kind: Kind::Harm,
             name: "harm".to_owned(),
             text: effect.to_string(),
-            partition: Some(losses.first()?.partition.clone()),
+            subject: Some(losses.first()?.subject.clone()),
             spec: None,
             event: last.map_or(report.run.fingerprint.events, |step| step.event),
             t_us: last.map_or(report.run.time.end_us, |step| step.t_us),

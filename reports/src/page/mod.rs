@@ -35,7 +35,6 @@ pub use recording::{
 };
 
 use self::findings::{ClusterEvent, Finding};
-use self::recording::topic_of;
 use crate::model::{EffectSubject, Report, RunEffect, Seed, SuiteReport, SweepReport};
 use crate::render::{self, Style};
 
@@ -142,7 +141,7 @@ impl<'a> RunData<'a> {
 /// Returns the topics of the findings, and then those of the effects, the worst first.
 fn worst_topics<'a>(findings: &'a [Finding], report: &'a Report) -> Vec<&'a str> {
     let mut topics: Vec<&str> =
-        findings.iter().filter_map(|finding| finding.partition.as_deref()).map(topic_of).collect();
+        findings.iter().filter_map(|finding| finding.subject.as_ref()?.topic()).collect();
     for subject in report.effects.iter().flat_map(|effect| effect.subject.members()) {
         if let EffectSubject::Topic(topic) = subject {
             topics.push(topic);

@@ -89,7 +89,7 @@ impl Writer<'_> {
             events.extend(self.machine(self.process(index), machine));
         }
         let user_partitions =
-            self.recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
+            self.recording.partitions.iter().filter(|partition| !partition.name.is_internal());
         for (thread, partition) in (2..).zip(user_partitions) {
             events.extend(self.roles(thread, partition));
             events.extend(self.log_ends(partition));
@@ -152,7 +152,7 @@ impl Writer<'_> {
             let Some(leader) = self.recording.machines.iter().position(is_match) else { continue };
             let pid = self.process(leader as u32);
             let to = partition.committed.get(index + 1).map(|next| next.at);
-            events.push(named("thread_name", pid, tid, &partition.name));
+            events.push(named("thread_name", pid, tid, partition.name.as_str()));
             let name = format!("leader in epoch {}, ISR {:?}", committed.leader_epoch, committed.isr);
             events.push(self.slice(pid, tid, committed.at, to, name));
         }

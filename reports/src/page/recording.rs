@@ -129,7 +129,7 @@ pub struct Machine {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Partition {
     /// The name, as `topic/index`.
-    pub name: String,
+    pub name: crate::model::PartitionName,
     /// The partition states committed in the metadata log, in chronological order.
     pub committed: Vec<PartitionState>,
     /// The replica logs, in order of creation.
@@ -225,11 +225,6 @@ impl TimeAxis {
     }
 }
 
-/// Returns the topic of a partition that is named `topic/index`.
-pub(super) fn topic_of(partition: &str) -> &str {
-    partition.rsplit_once('/').map_or(partition, |(topic, _)| topic)
-}
-
 /// Returns the index of the last value that is at most `limit`, or 0 if there is none.
 fn last_before(values: &[i64], limit: i64) -> u32 {
     values.partition_point(|value| *value <= limit).saturating_sub(1) as u32
@@ -248,8 +243,8 @@ impl Recording {
     pub(super) fn with_first_topics(&self, topics: &[&str]) -> Recording {
         let mut recording = self.clone();
         recording.partitions.sort_by_cached_key(|partition| {
-            let rank = topics.iter().position(|topic| *topic == topic_of(&partition.name));
-            (rank.unwrap_or(topics.len()), partition.name.starts_with("__"))
+            let rank = topics.iter().position(|topic| *topic == partition.name.topic());
+            (rank.unwrap_or(topics.len()), partition.name.is_internal())
         });
         recording.partitions.truncate(Self::MAX_PARTITIONS);
         recording.omitted_partitions = self.partitions.len() - recording.partitions.len();
@@ -413,9 +408,10 @@ mod tests {
         let mut recording = Recording::default();
         for topic in ["__consumer_offsets", "a", "b", "c"] {
             for index in 0..100 {
-                recording
-                    .partitions
-                    .push(Partition { name: format!("{topic}/{index}"), ..Partition::default() });
+                recording.partitions.push(Partition {
+                    name: crate::model::PartitionName::new(topic, index),
+                    ..Partition::default()
+                });
             }
         }
         let shown = recording.with_first_topics(&["c"]);

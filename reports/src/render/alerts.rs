@@ -1,7 +1,7 @@
 //! Renders what alert rules did: in one run, and as a table over the runs of a suite.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use crate::model::{Alert, AlertDelay, AlertResults, AlertState, Harm, Outcome, SuiteReport};
+use crate::model::{Alert, AlertDelay, AlertResults, AlertState, AlertedEffect, Outcome, SuiteReport};
 use crate::time::rounded_seconds;
 
 /// The width of the labels of a run's findings.
@@ -38,7 +38,7 @@ pub(super) fn of_run(results: &AlertResults, style: &Style) -> String {
     out
 }
 
-fn of_harm(harm: &Harm, phases: u32, style: &Style) -> String {
+fn of_harm(harm: &AlertedEffect, phases: u32, style: &Style) -> String {
     let start = rounded_seconds(harm.period.from_us);
     let time = if harm.is_timed { format!("from {start}") } else { format!("delay counted from {start}") };
     let mut out = style.wrapped("  ", Tone::Plain, &format!("{} ({time})", harm.description));
@@ -244,7 +244,7 @@ fn cell(name: &str, results: &AlertResults) -> String {
 fn undetected(incidents: &[Incident<'_>], style: &Style) -> String {
     let mut out = String::new();
     for (name, results) in incidents {
-        let is_missed = |harm: &&Harm| {
+        let is_missed = |harm: &&AlertedEffect| {
             harm.first_alert.as_ref().is_none_or(|first| first.delay.phases < results.scrape_phases)
         };
         if let Some(harm) = results.harms.iter().find(is_missed) {

@@ -1,7 +1,7 @@
 //! Describes what the command of `kafkasim test` has done.
 
-use super::operations::list;
 use super::style::counted;
+use super::style::list;
 use crate::model::{ApplicationResult, ApplicationStall, ApplicationStallKind, ProcessExit, Report};
 use crate::time::rounded_seconds;
 
@@ -75,7 +75,7 @@ pub(super) fn totals(application: &ApplicationResult) -> Option<String> {
 }
 
 /// Says when a stall began, and which faults were active.
-pub(crate) fn period(stall: &ApplicationStall, report: &Report) -> String {
+pub fn period(stall: &ApplicationStall, report: &Report) -> String {
     let faults: Vec<&str> = stall.faults.iter().map(String::as_str).collect();
     let when = if faults.is_empty() {
         last_fault(stall.from_us, report)

@@ -1,6 +1,5 @@
 //! The table of advised changes.
 
-use crate::effects::are_counted_together;
 use crate::model::{
     AdvisedChange, ChangeStatus, EffectLevel, EffectSubject, EffectUnit, Reduction, Report, RerunResult,
     RunEffect,
@@ -78,7 +77,7 @@ fn reduction(change: &AdvisedChange, effect: &RunEffect, first: &Reduction, repo
     for rest in &change.reductions[1..] {
         let other = &report.effects[rest.effect];
         let is_new_subject = rows.iter().all(|row| !report.effects[*row].subject.overlaps(&other.subject));
-        if !is_time && are_counted_together(other, effect) && is_new_subject {
+        if !is_time && other.is_counted_with(effect) && is_new_subject {
             rows.push(rest.effect);
         }
     }

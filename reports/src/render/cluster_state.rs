@@ -1,7 +1,6 @@
 //! Renders the state of the cluster at one point of a run.
 
 use super::style::{Style, Tone, columns, left, printable};
-use super::verdict::is_internal;
 use crate::page::{Partition, PartitionState, Recording, Replica, State, Track};
 use crate::time::seconds;
 
@@ -43,12 +42,12 @@ fn nodes(recording: &Recording, point: u32) -> Vec<Row> {
 fn partitions(recording: &Recording, point: u32) -> Vec<Row> {
     let mut rows =
         vec![titles(&["partition", "leader", "epoch", "ISR", "ELR", "log end offset (high watermark)"])];
-    for partition in recording.partitions.iter().filter(|partition| !is_internal(&partition.name)) {
+    for partition in recording.partitions.iter().filter(|partition| !partition.name.is_internal()) {
         let committed = partition.committed_at(point).filter(|committed| !committed.replicas.is_empty());
         let Some(PartitionState { leader, leader_epoch, isr, elr, .. }) = committed else { continue };
         let leader = leader.map_or("none".to_owned(), |leader| leader.to_string());
         rows.push(vec![
-            partition.name.clone(),
+            partition.name.to_string(),
             leader,
             leader_epoch.to_string(),
             super::timeline::ids(isr),

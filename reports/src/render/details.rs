@@ -3,7 +3,7 @@
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use super::{failovers, groups};
-use crate::model::{Check, CheckResult, EffectKind, Report};
+use crate::model::{Check, CheckResult, EffectKind, EffectUnit, Report};
 use crate::time::seconds;
 
 /// Returns the `-v` sections in order. Sections without content are empty strings.
@@ -25,10 +25,14 @@ fn anomalies(report: &Report, style: &Style) -> String {
     for loss in &report.anomalies {
         let [first, last] = loss.offsets;
         let offsets = if last.0 < 0 { String::new() } else { format!(" offsets {first}..={last}") };
+        let unit = match loss.unit() {
+            unit @ (EffectUnit::Offsets | EffectUnit::InternalRecords) => unit,
+            _ => EffectUnit::Records,
+        };
         let text = format!(
             "{}{offsets}: {} {}; cause: {}",
-            loss.partition,
-            counted(loss.count, "record"),
+            loss.subject,
+            unit.format(loss.count),
             loss.effect.unwrap_or(EffectKind::Anomaly(loss.anomaly)).label(),
             loss.reason
         );

@@ -1,7 +1,7 @@
 //! Describes what external clients have written, read and processed.
 
-use super::operations::list;
 use super::style::counted;
+use super::style::list;
 use crate::model::{ExternalClient, ExternalClients, TransactionTotals};
 
 /// The most clients that get a line of their own.

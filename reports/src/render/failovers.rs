@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use crate::model::{Failover, FailoverSummary, Report, Window};
+use crate::model::{Failover, FailoverSummary, PartitionName, Report, Window};
 use crate::stats::Quantiles;
 use crate::time::seconds;
 
@@ -39,7 +39,8 @@ fn table(report: &Report, style: &Style) -> String {
         named.iter().map(|failover| columns(&cell(failover))).max().unwrap_or(0).max(least)
     };
     let stalls = stalls(report);
-    let least = stalls.iter().map(|(partition, _)| columns(&printable(partition))).fold(9, usize::max);
+    let least =
+        stalls.iter().map(|(partition, _)| columns(&printable(partition.as_str()))).fold(9, usize::max);
     let widths = [width(&|failover| printable(&failover.partition), least), width(&cause, 5)];
     let row = |name: &str, cause: &str, cells: [String; 6]| {
         let cells = cells.iter().zip(STAGES).map(|(cell, (_, width))| format!("  {}", right(cell, width)));
@@ -66,7 +67,11 @@ fn table(report: &Report, style: &Style) -> String {
     }
     for (partition, window) in stalls {
         let lasted = Some(window.to_us - window.from_us);
-        out.push_str(&row(&printable(partition), "-", [None, None, None, None, None, lasted].map(duration)));
+        out.push_str(&row(
+            &printable(partition.as_str()),
+            "-",
+            [None, None, None, None, None, lasted].map(duration),
+        ));
         out.push('\n');
         let note = format!(
             "writes unavailable from {} without a leader change: {}",
@@ -79,13 +84,13 @@ fn table(report: &Report, style: &Style) -> String {
 }
 
 /// Returns the longest windows in which a partition was unavailable for writes without a leader change.
-fn stalls(report: &Report) -> Vec<(&String, &Window)> {
-    let is_stall = |(partition, window): &(&String, &Window)| {
+fn stalls(report: &Report) -> Vec<(&PartitionName, &Window)> {
+    let is_stall = |(partition, window): &(&PartitionName, &Window)| {
         let mut elections = report
             .cluster
             .failovers
             .iter()
-            .filter(|failover| failover.partition == **partition)
+            .filter(|failover| failover.partition == partition.as_str())
             .filter_map(|failover| failover.elected_us);
         window.to_us >= window.from_us + STALL_US
             && !elections.any(|at| (window.from_us.saturating_sub(STALL_US)..=window.to_us).contains(&at))

@@ -2,7 +2,7 @@
 
 use super::style::counted;
 use super::{delays, external, mirroring, operations, tiered};
-use crate::effects::MIN_REPORTED_US;
+use crate::model::MIN_REPORTED_US;
 use crate::model::{Group, PullQueries, QueryResult, Report, ShareGroup, Stream};
 use crate::time::seconds;
 

@@ -25,7 +25,7 @@ pub(crate) fn lines(report: &Report) -> Vec<(&'static str, String)> {
 }
 
 /// Describes a recovery point.
-pub(crate) fn missing(lag: &MirrorLag) -> String {
+pub fn missing(lag: &MirrorLag) -> String {
     match lag.records {
         0 => "no acknowledged record was missing".to_owned(),
         count => {

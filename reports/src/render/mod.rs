@@ -21,6 +21,7 @@
 //! |---|---|
 //! | `style.rs` | [`Style`]: width, colours, wrapping and columns |
 //! | `verdict.rs` | the verdict line |
+//! | `effects.rs` | the descriptions of effects |
 //! | `notes.rs` | violations, and what limits the meaning of a result |
 //! | `rows.rs` | fits rows into a number of lines |
 //! | `details.rs` | the sections that `-v` adds |
@@ -29,7 +30,7 @@
 //! | `application.rs` | what the command of `kafkasim test` has done |
 //! | `changes.rs` | advised changes, and the results of reruns |
 //! | `seeds.rs` | the frequency and the range of results over all seeds |
-//! | `operations.rs` | process exits, permanent faults, and faults that the settle phase undid |
+//! | `operations.rs` | the stages of a migration, permanent faults, and faults that the settle phase undid |
 //! | `failovers.rs` | the duration of each failover, and totals |
 //! | `groups.rs` | rebalances and lag of consumer groups |
 //! | `measurements.rs` | what was measured about clients and flows |
@@ -46,6 +47,7 @@ mod cluster_state;
 mod confirmation;
 mod delays;
 mod details;
+pub mod effects;
 mod external;
 mod failovers;
 pub mod github;
@@ -53,7 +55,7 @@ mod groups;
 mod history;
 mod junit;
 pub(crate) mod measurements;
-pub(crate) mod mirroring;
+pub mod mirroring;
 mod museum;
 mod named_events;
 mod notes;
@@ -64,7 +66,7 @@ pub(crate) mod style;
 mod suite;
 pub(crate) mod sweep;
 mod terminal;
-pub(crate) mod tiered;
+pub mod tiered;
 pub(crate) mod timeline;
 pub(crate) mod unmodelled;
 pub(crate) mod verdict;
@@ -76,9 +78,9 @@ pub use confirmation::confirmation;
 pub use history::history;
 pub use junit::junit;
 pub use museum::museum;
-pub use style::{Style, counted};
+pub use style::{Style, counted, list};
 pub use suite::{failure_details, seed_range, suite};
 pub use sweep::{csv, sweep};
 pub use terminal::{SCREEN_LINES, run, run_rest, run_start, written};
 pub use unmodelled::unmodelled;
-pub use verdict::{control_plane_failure, counts_records, headline, is_about_records, is_pass, verdict_line};
+pub use verdict::{headline, is_pass, verdict_line};

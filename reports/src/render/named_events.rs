@@ -2,7 +2,6 @@
 
 use super::style::Tone;
 use super::timeline::{Entry, Priority};
-use crate::effects::anomalies_of;
 use crate::model::{Anomaly, CauseKind, DropKind, ProcessExit, Report, ReportedAnomaly, ResponsibleEvent};
 
 /// The number of faults that are kept for one anomaly, counted from the last.
@@ -16,7 +15,7 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
     let anomalies = report
         .effects
         .iter()
-        .filter_map(|effect| anomalies_of(effect, report).next())
+        .filter_map(|effect| report.anomalies_of(effect).next())
         .flat_map(|(_, loss)| of_anomaly(loss, report));
     for named in dropped(report).chain(anomalies) {
         let mut existing = entries.iter_mut().filter(|entry| entry.event == named.event).peekable();
@@ -71,10 +70,11 @@ fn dropped(report: &Report) -> impl Iterator<Item = Entry> {
 /// Returns the last faults that are responsible for an anomaly. For a loss, also returns the last responsible
 /// election and event, and the truncation that removed the records.
 fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> Vec<Entry> {
+    let subject = loss.subject.to_string();
     let responsible = |step: &ResponsibleEvent| {
         let node = step.subject.as_deref();
         let description = step.action.as_str();
-        entry(step.t_us, Some(step.event), node.unwrap_or(&loss.partition), description.to_owned())
+        entry(step.t_us, Some(step.event), node.unwrap_or(&subject), description.to_owned())
     };
     let is_injection = |step: &&ResponsibleEvent| report.faults.iter().any(|fault| fault.event == step.event);
     let mut entries: Vec<Entry> =
@@ -93,7 +93,7 @@ fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> Vec<Entry> {
     let truncation = report.cluster.truncations.iter().find(|truncation| {
         let overlaps =
             truncation.offsets[0].0 <= loss.offsets[1].0 && loss.offsets[0].0 <= truncation.offsets[1].0;
-        truncation.partition == loss.partition && overlaps && truncation.event >= since
+        truncation.partition == subject && overlaps && truncation.event >= since
     });
     entries.extend(truncation.map(|truncation| {
         let partition = &truncation.partition;

@@ -32,7 +32,7 @@ pub(super) fn rows(report: &Report, shown: &str, has_details: bool) -> Vec<Row> 
     }
     let others: Vec<_> = violated.iter().skip(limit).map(|check| check.name.as_str()).collect();
     if !others.is_empty() {
-        add("  x ", Tone::Bad, format!("also violated: {}", operations::list(&others)));
+        add("  x ", Tone::Bad, format!("also violated: {}", super::style::list(&others)));
     }
     for check in violated.iter().take(limit) {
         for summary in &check.further_violations {

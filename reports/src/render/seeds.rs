@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::effects::describe_range;
 use super::style::Tone;
 use super::verdict::word;
-use crate::effects::{describe_range, rank, row_of};
-use crate::model::{EffectLevel, MAX_SEEDS, Report, ResultKind, RunEffect, Seed, SeedResult};
+use crate::model::{EffectLevel, MAX_SEEDS, Report, ResultKind, RunEffect, Seed, SeedResult, rank};
 
 /// Returns the results of the seeds beside that of the report.
 pub(super) fn others(report: &Report) -> &[SeedResult] {
@@ -42,7 +42,7 @@ pub(super) fn sizes(effect: &RunEffect, report: &Report) -> Vec<u64> {
     let row = report.effects.iter().position(|listed| listed == effect);
     let mut sizes = vec![effect.size];
     for other in others(report) {
-        let parts = other.effects.iter().filter(|part| row_of(part, report) == row);
+        let parts = other.effects.iter().filter(|part| report.row_of(part) == row);
         sizes.extend(parts.map(|part| part.size).reduce(|sum, size| effect.unit.combine(sum, size)));
     }
     sizes
@@ -80,7 +80,7 @@ fn budget_note(report: &Report) -> Option<(Tone, String)> {
 fn further_effects(report: &Report) -> Vec<(&RunEffect, Vec<Seed>)> {
     let mut parts = Vec::new();
     for other in others(report) {
-        let further = other.effects.iter().filter(|effect| row_of(effect, report).is_none());
+        let further = other.effects.iter().filter(|effect| report.row_of(effect).is_none());
         parts.extend(further.map(|effect| (effect, other.seed)));
     }
     parts.sort_by_key(|(effect, _)| rank(effect));

@@ -113,6 +113,18 @@ pub fn counted(count: u64, singular: &str) -> String {
     if count == 1 { format!("1 {singular}") } else { format!("{count} {singular}s") }
 }
 
+/// Joins the first items as in a sentence, and counts the others: `a, b, c, d and 2 more`.
+pub fn list(items: &[&str]) -> String {
+    const MAX_LISTED: usize = 4;
+    if items.len() > MAX_LISTED {
+        return format!("{} and {} more", items[..MAX_LISTED].join(", "), items.len() - MAX_LISTED);
+    }
+    match items {
+        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => items.concat(),
+    }
+}
+
 /// Wraps `text` at spaces into a line of `first` columns and further ones of `width`. A longer word gets its own
 /// line. Leading spaces, and repeated ones within a line, are preserved.
 pub(super) fn wrap(text: &str, first: usize, width: usize) -> Vec<String> {

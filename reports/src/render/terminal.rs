@@ -4,11 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use super::effects::describe_range;
 use super::rows::{self, Row, Section, grow};
 use super::style::{Style, Tone, columns, counted, printable, right};
 use super::verdict::VerdictLine;
 use super::{alerts, application, changes, details, measurements, notes, seeds, timeline, witness};
-use crate::effects::describe_range;
 use crate::model::{
     ChangeStatus, EffectKind, EffectLevel, EffectSubject, Report, RunEffect, Verdict, scenario_key,
 };

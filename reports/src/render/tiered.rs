@@ -13,7 +13,7 @@ pub(super) fn lines(report: &Report) -> impl Iterator<Item = String> {
 }
 
 /// Formats a number of bytes with a decimal unit.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     let units = [(1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")];
     match units.into_iter().find(|(unit, _)| bytes >= *unit) {
         Some((unit, name)) => format!("{}.{} {name}", bytes / unit, bytes % unit * 10 / unit),

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::style::Tone;
-use super::verdict::is_internal;
 use super::{named_events, witness};
+use crate::model::is_internal_topic;
 use crate::model::{ControllerOutage, Failover, Fault, IsrChange, Panic, Report, WaitReason};
 use crate::time::rounded_seconds;
 
@@ -95,7 +95,7 @@ pub(super) fn for_screen(report: &Report) -> Vec<Entry> {
     let is_coordinator =
         |wait| matches!(wait, Some(WaitReason::NoCoordinator | WaitReason::CoordinatorLoading));
     if !report.effects.iter().any(|effect| is_coordinator(effect.wait)) {
-        entries.retain(|entry| !is_internal(&entry.node) || entry.priority >= Priority::Evidence);
+        entries.retain(|entry| !is_internal_topic(&entry.node) || entry.priority >= Priority::Evidence);
     }
     by_importance(merged(entries))
 }
@@ -145,7 +145,7 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
                 && earlier.priority == entry.priority
                 && (earlier.description == entry.description || entry.priority == Priority::Election)
         };
-        let internal = usize::from(is_internal(&entry.node));
+        let internal = usize::from(is_internal_topic(&entry.node));
         let mut recent =
             out.iter_mut().rev().take_while(|(earlier, _)| earlier.t_us + SAME_TIME >= entry.t_us);
         match recent.find(is_same) {
@@ -283,7 +283,7 @@ fn of_fault(fault: &Fault) -> Vec<Entry> {
     let mut entries = vec![Entry { is_fault: true, tone: Tone::Warning, ..start }];
     if let Some(t_us) = fault.healed_at_us {
         let targets: Vec<&str> = fault.targets.iter().map(String::as_str).collect();
-        let targets = super::operations::list(&targets);
+        let targets = super::style::list(&targets);
         entries.push(Entry::new(t_us, None, Priority::Healing, &targets, end_of(fault).to_owned()));
     }
     entries

@@ -1,12 +1,8 @@
 //! The verdict line of a run.
 
 use super::style::{Style, Tone, columns, counted};
-use super::{application, external, seeds, witness};
-use crate::effects;
-use crate::model::{
-    Check, EndReason, MIGRATION, Report, ReportedAnomaly, ResultKind, RunEffect, Verdict, WITHIN_LIMITS,
-    ZNODES,
-};
+use super::{application, effects, external, seeds, witness};
+use crate::model::{Check, EndReason, Report, ResultKind, RunEffect, Verdict, WITHIN_LIMITS};
 
 pub(super) const EXPECTED_VIOLATION: &str = "EXPECTED VIOLATION";
 /// The lowest exit code that means that the run itself is unreliable.
@@ -152,7 +148,7 @@ fn of_tolerated_harm(report: &Report) -> Vec<String> {
 /// Says whether records were lost, and names the worst harm, or else the worst effect.
 fn of_effects(report: &Report) -> Vec<String> {
     let scope = scope(report);
-    let first = || Some(effects::total(report.effects.first()?, &report.effects[1..]));
+    let first = || (!report.effects.is_empty()).then(|| effects::total(0, report));
     let Some(mut worst) = effects::worst_harm(report).or_else(first) else {
         let held = RULED_OUT.iter().filter(|(name, _)| report.has_held(name));
         let words: Vec<&str> = held.map(|(_, word)| *word).collect();
@@ -181,7 +177,7 @@ fn of_effects(report: &Report) -> Vec<String> {
 /// Returns the size of the effect of the verdict line on each seed that the line counts and that has it.
 fn sizes_on_all_seeds(total: &RunEffect, report: &Report) -> Vec<u64> {
     let is_part = |effect: &&RunEffect| {
-        effects::are_counted_together(effect, total)
+        effect.is_counted_with(total)
             && effect.is_permanent == total.is_permanent
             && (total.subject.members().len() > 1 || effect.subject.overlaps(&total.subject))
     };
@@ -222,28 +218,4 @@ pub(crate) fn check_summary(check: &Check) -> String {
         .summary
         .clone()
         .unwrap_or_else(|| format!("{} is violated {}", check.name, counted(check.count, "time")))
-}
-
-/// Describes the anomaly at a location that is neither a partition nor a group.
-pub fn control_plane_failure(location: &str) -> Option<&'static str> {
-    match location {
-        ZNODES => Some("ZooKeeper lost committed metadata"),
-        MIGRATION => Some("the migration to KRaft broke down"),
-        _ => None,
-    }
-}
-
-/// Returns whether a topic or partition is internal to Kafka, like `__consumer_offsets`.
-pub(crate) fn is_internal(name: &str) -> bool {
-    name.starts_with("__")
-}
-
-/// Returns whether an anomaly counts application records, as opposed to committed offsets or internal records.
-pub fn counts_records(loss: &ReportedAnomaly) -> bool {
-    !loss.is_written_by_mirror && is_about_records(&loss.partition)
-}
-
-/// Returns whether `location` holds application records, as opposed to committed offsets or internal records.
-pub fn is_about_records(location: &str) -> bool {
-    !location.starts_with("group ") && !is_internal(location) && control_plane_failure(location).is_none()
 }

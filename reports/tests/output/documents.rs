@@ -4,7 +4,8 @@ use super::support;
 use kafkasim_reports::digest;
 use kafkasim_reports::json::{self, Document, ReadError, to_canonical_json};
 use kafkasim_reports::model::{
-    CheckResult, EndReason, Host, Outcome, Panic, Report, ReportedAnomaly, RunMeta, SuiteReport,
+    Anomaly, CheckResult, EffectKind, EndReason, HarmSubject, Host, Outcome, Panic, PartitionName, Report,
+    ReportedAnomaly, RunMeta, SuiteReport,
 };
 use kafkasim_reports::schema::SCHEMAS;
 
@@ -37,6 +38,47 @@ fn every_document_survives_a_round_trip() {
     }
     round_trip(&support::suite());
     round_trip(&meta());
+}
+
+#[test]
+fn every_subject_is_read_back_from_its_text() {
+    let partition = PartitionName::new("orders", 12);
+    for (subject, anomaly, text) in [
+        (HarmSubject::Partition(partition.clone()), Anomaly::Unavailable, "orders/12"),
+        (
+            HarmSubject::Partition(partition.clone().in_cluster(Some("backup"))),
+            Anomaly::Lost,
+            "orders/12@backup",
+        ),
+        (HarmSubject::Topic("broker-1".into()), Anomaly::Failed, "broker-1"),
+        (HarmSubject::Host("broker-1".into()), Anomaly::Unavailable, "broker-1"),
+        (HarmSubject::Group("billing/2".into()), Anomaly::Lost, "group billing/2"),
+        (HarmSubject::Quorum, Anomaly::Unavailable, "the metadata quorum"),
+        (
+            HarmSubject::IsrChanges(partition),
+            Anomaly::Unavailable,
+            "AlterPartition for partition 12 of orders",
+        ),
+        (HarmSubject::MetadataLog, Anomaly::Lost, "__cluster_metadata/0"),
+        (HarmSubject::Znodes, Anomaly::Lost, "znodes of ZooKeeper"),
+        (HarmSubject::Migration, Anomaly::Lost, "migration to KRaft"),
+        (HarmSubject::Unnamed, Anomaly::Failed, ""),
+    ] {
+        let mut report = support::explained_loss();
+        report.anomalies = vec![ReportedAnomaly { subject, anomaly, ..ReportedAnomaly::default() }];
+        assert_eq!(serde_json::to_value(&report).unwrap()["anomalies"][0]["partition"], text);
+        round_trip(&report);
+    }
+}
+
+#[test]
+fn a_loss_that_the_figures_lack_is_a_contradiction() {
+    let mut report = support::explained_loss();
+    report.figures.records.insert("lost".to_owned(), 60);
+    let expected = "the anomalies have 61 lost records, expected at most the 60 of the figures";
+    assert_eq!(report.contradictions(), [expected]);
+    report.anomalies[0].effect = Some(EffectKind::Missing);
+    assert_eq!(report.contradictions(), [""; 0]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests of the HTML pages. `sim/interop/run page` tests their appearance and behaviour in a browser.
 
+use kafkasim_reports::model::PartitionName;
 use kafkasim_reports::page::{self, Machine, Partition, Recording, Replica, State, TraceLine};
 
 use super::support;
@@ -49,7 +50,8 @@ fn a_perfetto_trace_has_machines_faults_and_log_end_offsets() {
         replica.end.set(end, || recording.time_axis.record(event, event * 1_000));
     }
     recording.machines.push(broker);
-    let partition = Partition { name: "t/0".to_owned(), replicas: vec![replica], ..Partition::default() };
+    let partition =
+        Partition { name: PartitionName::new("t", 0), replicas: vec![replica], ..Partition::default() };
     recording.partitions.push(partition);
 
     let trace: serde_json::Value = serde_json::from_str(&page::perfetto(&report, &[recording])).unwrap();

@@ -217,7 +217,7 @@ pub fn violation() -> Report {
         unreadable_wait: None,
         windows: vec![window],
     };
-    report.cluster.availability = BTreeMap::from([("orders/0".to_owned(), availability)]);
+    report.cluster.availability = BTreeMap::from([(PartitionName::new("orders", 0), availability)]);
     report.summarize_failovers();
     report
 }
@@ -231,7 +231,7 @@ fn witness() -> Witness {
         ..Step::default()
     };
     Witness {
-        partition: Some("orders/0".into()),
+        partition: Some(PartitionName::new("orders", 0)),
         offsets: Some([Offset(1_204), Offset(1_264)]),
         keys_sample: vec!["k-17".into(), "k-3".into()],
         steps: vec![
@@ -289,7 +289,7 @@ pub fn explained_loss() -> Report {
         outage: None,
         effect: None,
         is_written_by_mirror: false,
-        partition: "orders/0".into(),
+        subject: HarmSubject::Partition(PartitionName::new("orders", 0)),
         offsets: [Offset(1_204), Offset(1_264)],
         count: 61,
         reason: "unclean.leader.election.enable=true".into(),

@@ -1,10 +1,10 @@
 //! Tests and snapshots of the terminal output.
 
 use super::support;
-use kafkasim_reports::effects::{self, Limits};
+use diagnosis::effects::{self, Limits};
 use kafkasim_reports::model::{
-    Anomaly, Availability, Failover, Fault, IsrChange, Outcome, Panic, Report, ResultKind, Seed, SuiteItem,
-    SuiteReport, Verdict, Window,
+    Anomaly, Availability, Failover, Fault, HarmSubject, IsrChange, Outcome, Panic, PartitionName, Report,
+    ResultKind, Seed, SuiteItem, SuiteReport, Verdict, Window,
 };
 use kafkasim_reports::render::{self, Style};
 use serde_json::json;
@@ -33,7 +33,7 @@ fn a_read_outage_below_one_second_is_not_reported() {
     let mut report = support::pass();
     for (unreadable_us, is_shown) in [(9_129_000, true), (999_999, false)] {
         let availability = Availability { unreadable_us, ..Availability::default() };
-        report.cluster.availability.insert("orders/0".into(), availability);
+        report.cluster.availability.insert(PartitionName::new("orders", 0), availability);
         assert_eq!(summary(&report, &narrow()).contains("no reads for"), is_shown);
     }
 }
@@ -44,7 +44,7 @@ fn unexpected_explained_loss() {
     report.run.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
     let other = kafkasim_reports::model::ReportedAnomaly {
-        partition: "orders/1".into(),
+        subject: HarmSubject::Partition(PartitionName::new("orders", 1)),
         ..report.anomalies[0].clone()
     };
     report.anomalies.push(other);
@@ -55,7 +55,7 @@ fn unexpected_explained_loss() {
 fn metadata_loss_is_reported_as_loss_of_acknowledged_records() {
     let mut report = support::explained_loss();
     report.clients.acked = 100;
-    report.anomalies[0].partition = "__cluster_metadata/0".into();
+    report.anomalies[0].subject = HarmSubject::MetadataLog;
     let text = summary(&report, &Style { width: 160, ..narrow() });
     assert!(text.contains("lost its metadata, and 100 acknowledged records"), "{text}");
 }
@@ -252,7 +252,7 @@ fn a_write_outage_without_a_leader_change_has_a_row() {
         reason: "no response".to_owned(),
         ..Default::default()
     };
-    report.cluster.availability.entry("stalled/0".to_owned()).or_default().windows.push(window);
+    report.cluster.availability.entry(PartitionName::new("stalled", 0)).or_default().windows.push(window);
     let text = summary(&report, &in_full());
     assert!(text.lines().any(|line| line.starts_with("  stalled/0") && line.ends_with("46.000s")), "{text}");
     assert!(text.contains("writes unavailable from 2.000s without a leader change"), "{text}");
@@ -380,7 +380,8 @@ fn an_outage_is_a_warning_beyond_a_minute_or_the_limit_of_the_scenario() {
     for (seconds, limit, word) in [(60, None, "PASS"), (61, None, "WARNING"), (61, Some(90_000_000), "PASS")]
     {
         let windows = vec![Window { to_us: seconds * 1_000_000, ..Window::default() }];
-        let availability = [("t/0".to_owned(), Availability { windows, ..Availability::default() })].into();
+        let availability =
+            [(PartitionName::new("t", 0), Availability { windows, ..Availability::default() })].into();
         let mut report = support::pass();
         report.cluster.availability = availability;
         report.run.time.end_us = 100_000_000;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use plan::HostId;
 use plan::history::Value;
+use reports::model::HarmSubject;
 use state::{ContributingEvent, GroupPartition};
 use streams::reference::DifferenceCause;
 
@@ -158,6 +159,8 @@ pub enum Subject {
     Input(usize, Arc<str>),
     /// Record identities ([`Value`]), in one partition or in any.
     Records(Option<TopicPartition>),
+    /// Indexes in `ReportedSends::unwritten`: sends that an application has reported, and no broker has received.
+    ReportedSends,
     /// Record identities, whose key may move to another partition of this topic.
     Keys(Arc<str>),
     /// Trace event numbers at which a coordinator accepted an offset commit of this group, for one partition
@@ -232,7 +235,7 @@ impl Subject {
             }
             Records(..) | Keys(..) => Some(Unit::RecordId),
             Commits(..) | Membership(..) | ShareState(..) => Some(Unit::Event),
-            Copies(..) | MovedReads(..) => Some(Unit::Index),
+            ReportedSends | Copies(..) | MovedReads(..) => Some(Unit::Index),
             Response(..) | Rows(..) | Client(..) | Group(..) | Isr(..) | Quorum | SharedKeys(..) => None,
         }
     }
@@ -257,11 +260,6 @@ impl Scope {
     /// Returns the scopes of one record: in its partition, and as a record of its producer.
     pub fn of_record(partition: &TopicPartition, value: Value) -> [Scope; 2] {
         [Some(partition.clone()), None].map(|partition| Subject::Records(partition).at(value.0 as i64))
-    }
-
-    /// Returns the scope of the entry of `ReportedSends::unwritten` at this index.
-    pub fn of_reported_sends(topic: &str, index: usize) -> Scope {
-        Subject::Records(Some(TopicPartition::new(topic, crate::WHOLE_TOPIC))).at(index as i64)
     }
 
     /// Returns the scopes of the commit that a coordinator accepted at this event.
@@ -330,10 +328,10 @@ pub struct ObservedAnomaly {
     pub problem: Problem,
     /// The log concerned.
     pub log: Option<usize>,
-    /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
-    pub reported_partition: Option<TopicPartition>,
-    /// The cluster of `reported_partition`, unless it is the checker's own.
-    pub cluster: Option<String>,
+    /// The subject under which the anomaly is listed if it is harm; by default the partition of `log`.
+    pub harmed: Option<HarmSubject>,
+    /// For a loss, the identities of its records in the order of their offsets, if the check knows them.
+    pub ids: Vec<Range<i64>>,
     /// The offsets concerned.
     pub offsets: Option<Range<Offset>>,
     /// The consumer group concerned.
@@ -376,8 +374,8 @@ impl ObservedAnomaly {
             scopes: scopes.into_iter().collect(),
             problem: problem.into(),
             log: None,
-            reported_partition: None,
-            cluster: None,
+            harmed: None,
+            ids: Vec::new(),
             offsets: None,
             group: None,
             is_about_stored_offset: false,
@@ -426,9 +424,19 @@ impl ObservedAnomaly {
         ObservedAnomaly { log: log.into(), ..self }
     }
 
-    /// Sets the partition under which the anomaly is listed.
-    pub fn reported_under(self, reported_partition: TopicPartition) -> ObservedAnomaly {
-        ObservedAnomaly { reported_partition: Some(reported_partition), ..self }
+    /// Sets the subject under which the anomaly is listed.
+    pub fn harming(self, subject: HarmSubject) -> ObservedAnomaly {
+        ObservedAnomaly { harmed: Some(subject), ..self }
+    }
+
+    /// Reports the anomaly under a partition.
+    pub fn in_partition(self, partition: &TopicPartition) -> ObservedAnomaly {
+        self.harming(crate::harm::subject_of(partition))
+    }
+
+    /// Sets the identities of the lost records.
+    pub fn with_ids(self, ids: impl IntoIterator<Item = Range<i64>>) -> ObservedAnomaly {
+        ObservedAnomaly { ids: ids.into_iter().collect(), ..self }
     }
 
     /// Sets the number of records concerned.
@@ -475,6 +483,6 @@ impl ObservedAnomaly {
 
     /// Reports the anomaly under a whole topic.
     pub fn in_topic(self, topic: &str) -> ObservedAnomaly {
-        self.reported_under(TopicPartition::new(topic, crate::WHOLE_TOPIC))
+        self.harming(HarmSubject::Topic(topic.to_owned()))
     }
 }

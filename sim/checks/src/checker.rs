@@ -1,18 +1,19 @@
 //! The entry point of the crate: feeds each event to the model, the checks, the coverage counters and the
 //! measurements.
 
-use broker::ids::{LogId, Offset, TopicPartition};
+use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::MetadataQuorum;
 use plan::trace::{EventData, TraceEvent};
-use reports::model::WITHIN_LIMITS;
+use reports::model::{HarmSubject, WITHIN_LIMITS};
+use state::ledger::Losses;
 use state::{CheckerConfig, EndOfRun, EventView, Model, ModelStep};
 
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::causes::{Causes, Observed};
-use crate::measure::{Meter, MeterObserver};
 use crate::harm::label::ExplainedAnomalies;
+use crate::measure::{Meter, MeterObserver};
 use crate::{
     CHECKS, CheckDefinition, CheckResult, Coverage, Finding, Findings, Interest, Level, Measurements,
 };
@@ -81,7 +82,7 @@ struct ActiveCheck {
     definition: &'static CheckDefinition,
     check: Box<dyn Check>,
     findings: Findings,
-    tolerated: ExplainedAnomalies,
+    explained: ExplainedAnomalies,
 }
 
 impl ActiveCheck {
@@ -89,7 +90,7 @@ impl ActiveCheck {
     #[inline(always)]
     fn classify_anomalies(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
         if !self.findings.anomalies.is_empty() {
-            self.tolerated.classify(self.definition, &mut self.findings, event, model, causes.labels());
+            self.explained.classify(self.definition, &mut self.findings, event, model, causes.labels());
         }
     }
 }
@@ -101,6 +102,8 @@ pub struct CheckResults {
     pub findings: Vec<Finding>,
     /// What has become of every record.
     pub ledger: Option<reports::model::Ledger>,
+    /// The records that `ledger` counts as lost.
+    pub losses: Losses,
     /// Counters of the situations that the run reached.
     pub coverage: Coverage,
     /// Measurements of failovers, ISR changes, elections and availability.
@@ -135,7 +138,7 @@ impl Checker {
             definition,
             check: (definition.new)(&config),
             findings: Findings::default(),
-            tolerated: ExplainedAnomalies::default(),
+            explained: ExplainedAnomalies { check: definition.name, ..ExplainedAnomalies::default() },
         };
         let mut checks = Vec::with_capacity(CHECKS.len());
         checks.extend(CHECKS.iter().filter(is_enabled).map(checker));
@@ -280,7 +283,7 @@ impl Checker {
 
     /// Reports that the checks stopped before the end of the run.
     fn finish_stopped(&mut self) {
-        let has_anomaly = self.checks.iter().any(|checker| !checker.tolerated.labeled.is_empty());
+        let has_anomaly = self.checks.iter().any(|checker| !checker.explained.harms.is_empty());
         let reason = if self.diverged.is_some() { DIVERGED } else { METADATA_LOST };
         for checker in self.checks.iter_mut().filter(|checker| checker.definition.name != WITHIN_LIMITS) {
             checker.findings.not_checked = Some(reason);
@@ -319,11 +322,7 @@ impl Checker {
                 }
             } else if checker.definition.name == QUORUM_FORMATION_CHECK {
                 checker.findings.anomaly(
-                    no_quorum
-                        .clone()
-                        .at(None, 0..0)
-                        .reported_under(LogId::metadata().partition)
-                        .with_record_count(0),
+                    no_quorum.clone().at(None, 0..0).harming(HarmSubject::MetadataLog).with_record_count(0),
                 );
             }
             checker.classify_anomalies(&last, &self.model, &self.causes);
@@ -351,11 +350,13 @@ impl Checker {
             )
         });
         let mut findings: Vec<_> = findings.into_iter().collect();
-        crate::harm::label::list_deletions_once(&mut findings, &self.model);
+        crate::harm::settle::list_deletions_once(&mut findings, &self.model);
+        let (ledger, losses) = self.model.ledger().totals(end, &self.model);
         CheckResults {
             findings,
             coverage: self.coverage.clone(),
-            ledger: Some(self.model.ledger().totals(end, &self.model)),
+            ledger: Some(ledger),
+            losses,
             measurements,
             stopped_at: self.stopped_at,
             is_metadata_lost: self.causes.is_metadata_lost(),
@@ -369,9 +370,9 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     let is_enabled = checker.as_ref().is_some_and(|checker| (definition.applies)(config) || is_used(checker));
     let level = config.plan.level(definition.name);
     let is_switched_off = level == Level::Off && (definition.applies)(config);
-    let (found, tolerated) = checker.map(|checker| (checker.findings, checker.tolerated)).unwrap_or_default();
-    let labeled = tolerated.labeled.iter().map(|loss| loss.records).sum();
-    let suspended_by = tolerated.suspended_by.filter(|_| !definition.reports_harm);
+    let (found, explained) = checker.map(|checker| (checker.findings, checker.explained)).unwrap_or_default();
+    let harmed = explained.harms.iter().map(|loss| loss.records).sum();
+    let suspended_by = explained.suspended_by.filter(|_| !definition.reports_harm);
     let mut not_checked = found.not_checked.map(str::to_owned);
     if is_switched_off {
         not_checked = Some("the scenario switches it off".to_owned());
@@ -380,10 +381,10 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     }
     let (result, count) = if found.count > 0 {
         (CheckResult::Violated, found.count)
-    } else if suspended_by.is_some() && tolerated.labeled.is_empty() {
+    } else if suspended_by.is_some() && explained.harms.is_empty() {
         (CheckResult::NotChecked, 0)
-    } else if tolerated.is_notable || !tolerated.labeled.is_empty() {
-        (CheckResult::Harm, labeled)
+    } else if explained.is_notable || !explained.harms.is_empty() {
+        (CheckResult::Harm, harmed)
     } else if !is_enabled && !is_switched_off {
         (CheckResult::NotApplicable, 0)
     } else if not_checked.is_some() {
@@ -401,9 +402,9 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
         examined: found.examined,
         count,
         violations: found.violations,
-        labeled: tolerated.labeled,
-        explained: tolerated.explained,
-        causes: tolerated.causes,
+        harms: explained.harms,
+        explained: explained.explained,
+        causes: explained.causes,
         skipped: found.skipped,
         unverified: found.unverified,
         not_checked: suspended_by.or(not_checked).filter(|_| result == CheckResult::NotChecked),

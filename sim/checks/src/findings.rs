@@ -1,20 +1,19 @@
-//! The results of checks: violations, explained losses and counts.
+//! The results of checks: violations and counts.
 
 use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
+use plan::HostId;
 use plan::trace::TraceEvent;
-use plan::{HostId, MetadataQuorum};
-use reports::model::{Anomaly as Harm, CauseKind, CheckResult, MIGRATION, ZNODES};
+use reports::model::{CauseKind, CheckResult, HarmSubject};
 use reports::render::counted;
 use scenarios::model::Level;
-use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
+use state::{EndOfRun, EvidenceStep, Model};
 
 use crate::anomaly::ObservedAnomaly;
-use crate::causes::metadata_lost::ReplacedDisks;
-use crate::{Cause, Problem};
+use crate::{Harm, Problem};
 
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,76 +100,6 @@ impl Violation {
     /// Sets the offsets concerned to `from..end`.
     pub fn with_offsets(self, from: Offset, end: Offset) -> Violation {
         Violation { offsets: Some((from, (end - 1).max(from))), ..self }
-    }
-}
-
-/// The partition number that stands for a whole topic or an unknown partition
-/// (`RecordMetadata.UNKNOWN_PARTITION`).
-pub const WHOLE_TOPIC: i32 = -1;
-
-/// Harm to an application, with its cause: records that are lost, duplicated, reordered,
-/// unread or not written.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ExplainedAnomaly {
-    /// What happened to the records.
-    pub anomaly: Harm,
-    /// The kind of its effect, if that is more exact.
-    pub effect: Option<reports::model::EffectKind>,
-    /// The documented behaviour of Kafka that explains the harm.
-    pub cause: Cause,
-    /// The partition; its number may be [`WHOLE_TOPIC`].
-    pub partition: TopicPartition,
-    /// The partition's cluster, unless it is the first.
-    pub cluster: Option<String>,
-    /// Whether MirrorMaker wrote the records, as copies or as its own state.
-    pub is_written_by_mirror: bool,
-    /// First and last offset concerned; -1 where the records have none.
-    pub offsets: (Offset, Offset),
-    /// Number of records concerned.
-    pub records: u64,
-    /// If they are lost through a deletion: the log, the offsets and the number of records of each part.
-    pub deleted: Vec<(usize, Range<Offset>, u64)>,
-    /// The event at which the check detected the anomaly.
-    pub event: u64,
-    /// The simulated time at which the anomaly was detected.
-    pub at: Instant,
-    /// A description of the cause.
-    pub reason: String,
-    /// The consumer group that caused the anomaly or whose committed offsets are affected, or the share group concerned.
-    pub group: Option<String>,
-    /// The faults and events that led to the anomaly, oldest first.
-    pub responsible: Vec<ContributingEvent>,
-}
-
-impl ExplainedAnomaly {
-    /// Returns the partition as `topic/index`, or only the topic if the whole topic is concerned.
-    pub fn partition_label(&self) -> String {
-        if matches!(self.cause, Cause::MetadataLost(ReplacedDisks { quorum: MetadataQuorum::ZooKeeper, .. }))
-        {
-            return ZNODES.to_owned();
-        }
-        if matches!(self.cause, Cause::MigrationBrokeDown(_)) {
-            return MIGRATION.to_owned();
-        }
-        match self.partition.partition {
-            WHOLE_TOPIC => self.partition.topic.to_string(),
-            _ => match &self.cluster {
-                Some(cluster) => format!("{}@{cluster}", self.partition),
-                None => self.partition.to_string(),
-            },
-        }
-    }
-
-    /// Returns whether the events that led to the anomaly are worth showing in addition to the reason.
-    pub fn has_explanation(&self) -> bool {
-        // The cluster's events do not explain what an application has done.
-        matches!(self.anomaly, Harm::Lost | Harm::Unread) && !matches!(self.cause, Cause::Application(_))
-    }
-
-    /// Returns whether a scenario with this `[expect] accept` list accepts this loss, by its kind or by its
-    /// cause.
-    pub fn is_accepted(&self, accept: &std::collections::BTreeSet<String>) -> bool {
-        accept.contains(self.anomaly.name()) || accept.contains(self.cause.kind().name())
     }
 }
 
@@ -301,12 +230,12 @@ pub struct Finding {
     /// The number of items that the check examined.
     pub examined: u64,
     /// The number of items that violate the property, or else the number of records that the entries of
-    /// `labeled` concern.
+    /// `harms` concern.
     pub count: u64,
     /// The first violations, at most [`Findings::MAX_VIOLATIONS`].
     pub violations: Vec<Violation>,
-    /// The explained anomalies that harm an application.
-    pub labeled: Vec<ExplainedAnomaly>,
+    /// The harm that the check has found, before the ledger has settled it.
+    pub harms: Vec<Harm>,
     /// How many anomalies a cause explained, the harmless ones included.
     pub explained: u64,
     /// The kinds of cause that explained this check's anomalies.
@@ -331,25 +260,25 @@ impl Finding {
         self.is_violated() || self.causes.contains(&CauseKind::Unknown)
     }
 
-    /// Returns the affected partitions as `topic/index`, sorted.
-    pub fn partitions(&self) -> Vec<String> {
+    /// Returns what the violations and the harm are about, sorted.
+    pub fn subjects(&self) -> Vec<HarmSubject> {
         let violated = self.violations.iter().filter_map(|violation| violation.partition.as_ref());
-        let lost = self.labeled.iter().map(ExplainedAnomaly::partition_label);
-        let mut partitions: Vec<String> = violated.map(ToString::to_string).chain(lost).collect();
-        sort(&mut partitions);
-        partitions.dedup();
-        partitions
+        let harmed = self.harms.iter().map(|harm| harm.subject.clone());
+        let mut subjects: Vec<HarmSubject> = violated.map(crate::harm::subject_of).chain(harmed).collect();
+        sort(&mut subjects);
+        subjects.dedup();
+        subjects
     }
 
     /// Returns a one-sentence summary, or `None` if there is nothing to report.
     pub fn summary(&self) -> Option<String> {
         let violation = self.violations.first().map(|violation| violation.summary.clone());
-        let loss = self.labeled.first();
+        let loss = self.harms.first();
         let harm = loss.map(|loss| {
             if !loss.anomaly.is_harm() {
-                return format!("{} is {}: {}", loss.partition_label(), loss.anomaly, loss.reason);
+                return format!("{} is {}: {}", loss.subject, loss.anomaly, loss.reason);
             }
-            let alike = self.labeled.iter().filter(|other| other.anomaly == loss.anomaly);
+            let alike = self.harms.iter().filter(|other| other.anomaly == loss.anomaly);
             let records = counted(alike.map(|loss| loss.records).sum(), "record");
             format!("{records} {}: {}", loss.anomaly, loss.reason)
         });
@@ -367,7 +296,7 @@ impl Finding {
         let of_violation = |violation: &Violation| {
             violation.steps.iter().map(|step| step.event).chain([violation.event]).max()
         };
-        let loss_events = self.labeled.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
+        let loss_events = self.harms.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
         self.violations.iter().filter_map(of_violation).chain(loss_events).max()
     }
 }

@@ -12,11 +12,11 @@
 //! | module | contents |
 //! |---|---|
 //! | `invariants/` | the checks of what holds in every configuration, by subject |
-//! | `harm/` | the checks of what applications experience, and the cause of each harm |
+//! | `harm/` | the checks of what applications experience, and [`Harm`]: what they find, with its cause |
 //! | `catalogue/` | [`CHECKS`]: every check, in the order of the report |
 //! | `checker.rs` | [`Checker`], [`Check`], [`CheckResults`] |
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
-//! | `findings.rs` | [`Findings`], [`Violation`], [`ExplainedAnomaly`], [`Finding`]: the results of a check |
+//! | `findings.rs` | [`Findings`], [`Violation`], [`Finding`]: the results of a check |
 //! | `problem.rs` | [`Problem`]: what is wrong, as a variant of the enum of a check |
 //! | `anomaly.rs` | [`anomaly::ObservedAnomaly`]: what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
@@ -67,22 +67,23 @@ pub mod causes;
 mod checker;
 mod findings;
 pub mod fixture;
+pub mod harm;
 mod interest;
+pub mod invariants;
 pub mod measure;
 #[cfg(test)]
 mod model_tests;
 mod problem;
-pub mod harm;
-pub mod invariants;
 
 pub use catalogue::{CHECKS, CheckDefinition, CheckKind, EvidenceKind};
 pub use causes::{Cause, CauseRow};
 pub use checker::{Check, CheckResults, Checker};
-pub use findings::{ExplainedAnomaly, Finding, Findings, Violation, WHOLE_TOPIC};
+pub use findings::{Finding, Findings, Violation};
+pub use harm::Harm;
 pub use interest::Interest;
+pub use invariants::limits::WithinLimits;
 pub use measure::Measurements;
 pub use problem::Problem;
-pub use invariants::limits::WithinLimits;
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
 pub use state::Coverage;

@@ -1,11 +1,12 @@
-//! Explains a checked run: why clients waited, and which events led to a finding.
+//! Explains a checked run: its effects on applications, why clients waited, and which events led to a finding.
 //!
-//! Nothing here affects a verdict. The [`Diagnoser`] only reads the checker's state during the run, and adds to its
+//! Nothing here affects a verdict or an exit code. The [`Diagnoser`] only reads the checker's state during the run, and adds to its
 //! results once all checks have finished.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `diagnoser.rs` | [`Diagnoser`], [`Diagnosis`] |
+//! | [`effects`] | the rows of the summary and the figures, from the harm and the measurements |
 //! | `waits/` | the reasons why partitions accept no writes and readers make no progress |
 //! | `notices/` | effects that are neither anomalies nor outages |
 //! | `measure/` | the measurements that only reports need |
@@ -14,6 +15,7 @@
 //! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
 
 mod diagnoser;
+pub mod effects;
 mod exits;
 mod measure;
 mod notices;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker::collections::VecMap;
 use broker::time::Instant;
 use checks::CheckResults;
 use diagnosis::Diagnosis;
@@ -35,8 +36,8 @@ pub struct FinalState {
     pub settle: SettleEnd,
     /// Whether the run ended for this cluster with the loss of its site.
     pub is_site_lost: bool,
-    /// The ids of the records of which no site that is left has a copy.
-    pub lost_with_site: RangeSet,
+    /// The ids of the records of which no site that is left has a copy, by the index of their log.
+    pub lost_with_site: VecMap<usize, RangeSet>,
     /// The start of the settle phase; `None` if the run never reached it.
     pub settle_started: Option<Instant>,
     /// The simulated time at which the run ended.

@@ -23,7 +23,6 @@
 //! | `statistics.rs` | [`RunStats`]: statistics on faults, panics and clients |
 //! | `delays.rs`, `fault_latency.rs` | measure delays from data volumes, throttles and slow disks |
 //! | `outcome.rs` | [`RunOutcome`]: all the data that a report is built from |
-//! | `losses.rs` | lists each anomaly once |
 //! | `verdict.rs` | [`check_run`]: compares results with expectations; exit codes |
 //! | `world_spec.rs` | builds the simulated world for a plan |
 //! | `idle_limits.rs` | when idle client connections are closed or dropped |
@@ -46,7 +45,6 @@ mod factory;
 mod fault_latency;
 mod final_logs;
 mod idle_limits;
-mod losses;
 mod monitor;
 mod network_limits;
 mod outcome;

@@ -1,7 +1,7 @@
 //! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
-use checks::{CheckResults, ExplainedAnomaly, Measurements};
+use checks::{CheckResults, Harm, Measurements, harm};
 use diagnosis::{Diagnosis, ExplainQuery};
 use engine::nemesis::PhaseRecord;
 use engine::world::{PartitionPeriod, SampledMetrics, Traffic};
@@ -49,6 +49,8 @@ pub struct RunOutcome {
     pub stats: RunStats,
     /// The checker's results.
     pub check_results: CheckResults,
+    /// The harm of all clusters, each with its subject, records, time and cause. The report lists it in this order.
+    pub harms: Vec<Harm>,
     /// What advice needs to know about this cluster.
     pub diagnosis: Diagnosis,
     /// The coverage goals of the scenario, and whether each was reached.
@@ -85,15 +87,20 @@ impl RunOutcome {
                 other.check_results.findings.iter().filter(|finding| finding.check == query.check);
             findings.any(|finding| {
                 finding.violations.iter().any(|violation| violation.event == query.event)
-                    || finding.labeled.iter().any(|loss| loss.event == query.event)
+                    || finding.harms.iter().any(|loss| loss.event == query.event)
             })
         };
         self.other_clusters.iter().find(has_finding).unwrap_or(self)
     }
 
-    /// Returns the anomalies that the report lists, each with the check that found it.
-    pub fn losses(&self) -> Vec<(&str, &ExplainedAnomaly)> {
-        super::losses::listed(&self.check_results.findings)
+    /// Returns the harm of all clusters, as their ledgers settle it.
+    pub(crate) fn settled_harms(&self) -> Vec<Harm> {
+        let further = self.plan.sites.iter().flat_map(|sites| &sites.all[1..]);
+        let names = std::iter::once(None).chain(further.map(|site| Some(site.name.as_str())));
+        let losses = names.zip(self.clusters().map(|cluster| cluster.check_results.losses.clone()));
+        // The ledger does not have the records of external clients.
+        let is_complete = self.check_results.measurements.external.clients.is_empty();
+        harm::settle(&self.check_results.findings, is_complete.then(|| losses.collect()))
     }
 
     /// Returns the key that identifies the run in a suite: `scenario[@variant]/seed-N`.

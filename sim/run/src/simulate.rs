@@ -287,8 +287,8 @@ pub(super) struct FinalData {
     pub digests: VecMap<TopicPartition, Vec<RecordDigest>>,
     /// The model of all clusters, for the first of several.
     pub sites: Option<Arc<SiteModel>>,
-    /// The ids of the records of which no site that is left has a copy.
-    pub lost_with_site: RangeSet,
+    /// The ids of the records of which no site that is left has a copy, by the index of their log.
+    pub lost_with_site: VecMap<usize, RangeSet>,
     pub other_clusters: Vec<RunOutcome>,
 }
 
@@ -363,6 +363,7 @@ pub(super) fn conclude(
         stats,
         reach: Vec::new(),
         check_results,
+        harms: Vec::new(),
         diagnosis,
         conclusion: Conclusion::UNDECIDED,
         warnings,
@@ -373,6 +374,7 @@ pub(super) fn conclude(
         plan,
     };
     clusters::merge(&mut outcome);
+    outcome.harms = outcome.settled_harms();
     outcome.reach = goals(&outcome.plan, &outcome.check_results);
     outcome.conclusion = decide(&outcome, matches!(end.reason, host::EndReason::Failed { .. }));
     outcome

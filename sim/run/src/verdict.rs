@@ -1,7 +1,8 @@
 //! Compares what happened with what the scenario expects. This is the only place that decides a verdict.
 
-use broker::ids::TopicPartition;
-use reports::model::{CheckResult, EndReason, Goal, Outcome, Panic, UnfiredFault, Verdict};
+use reports::model::{
+    CheckResult, EndReason, Goal, HarmSubject, Outcome, Panic, PartitionName, UnfiredFault, Verdict,
+};
 use scenarios::model::{Expect, ExpectedVerdict, Level, PartitionIndex, PartitionRef};
 
 use checks::Finding;
@@ -101,7 +102,7 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_error_level = |finding: &&Finding| finding.level == Level::Error;
     let error_level = || evidence.findings.iter().filter(is_error_level);
     let violated: Vec<&Finding> = error_level().filter(|f| f.result == CheckResult::Violated).collect();
-    let harms_records = |finding: &&Finding| finding.labeled.iter().any(|loss| loss.anomaly.is_harm());
+    let harms_records = |finding: &&Finding| finding.harms.iter().any(|loss| loss.anomaly.is_harm());
     let harmed: Vec<&Finding> = evidence.findings.iter().filter(harms_records).collect();
     let is_accepted = accepts_all_harm(evidence);
     let missing = missing(evidence);
@@ -139,8 +140,8 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
 
 /// Returns whether `[expect] accept` covers all harm that the report lists.
 fn accepts_all_harm(evidence: &Evidence<'_>) -> bool {
-    let listed = super::losses::listed(evidence.findings);
-    listed.iter().all(|(_, loss)| !loss.anomaly.is_harm() || loss.is_accepted(&evidence.expect.accept))
+    let listed = checks::harm::listed(evidence.findings);
+    listed.iter().all(|loss| !loss.anomaly.is_harm() || loss.is_accepted(&evidence.expect.accept))
 }
 
 fn describe(finding: &Finding, what: &str) -> String {
@@ -236,7 +237,7 @@ fn compare(evidence: &Evidence<'_>, verdict: Verdict, reasons: &mut Vec<String>)
     }
     let Some(check) = &expect.check else { return (Outcome::AsExpected, false) };
     let has_result = |finding: &&Finding| {
-        let is_harm = finding.result == CheckResult::Harm && !finding.labeled.is_empty();
+        let is_harm = finding.result == CheckResult::Harm && !finding.harms.is_empty();
         finding.result == result && (finding.is_violated() || is_harm)
     };
     let found: Vec<&Finding> = evidence.findings.iter().filter(has_result).collect();
@@ -252,10 +253,11 @@ fn compare(evidence: &Evidence<'_>, verdict: Verdict, reasons: &mut Vec<String>)
         reasons.push(format!("{check} is not the only violation"));
         return (Outcome::Unexpected, false);
     }
-    let partitions = named.partitions();
+    let subjects = named.subjects();
     if let Some(place) = &expect.partition
-        && !partitions.iter().any(|partition| is_at(place, partition))
+        && !subjects.iter().filter_map(HarmSubject::partition).any(|partition| is_at(place, partition))
     {
+        let partitions: Vec<String> = subjects.iter().map(ToString::to_string).collect();
         reasons
             .push(format!("{check} was expected to report {place}, but reported {}", partitions.join(", ")));
         return (Outcome::Unexpected, false);
@@ -269,11 +271,9 @@ fn compare(evidence: &Evidence<'_>, verdict: Verdict, reasons: &mut Vec<String>)
     }
 }
 
-fn is_at(place: &PartitionRef, partition: &str) -> bool {
+fn is_at(place: &PartitionRef, partition: &PartitionName) -> bool {
     match place.partition {
-        PartitionIndex::One(index) => {
-            partition == TopicPartition::new(place.topic.as_str(), index as i32).to_string()
-        }
-        PartitionIndex::All => partition.rsplit_once('/').is_some_and(|(topic, _)| topic == place.topic),
+        PartitionIndex::One(index) => *partition == PartitionName::new(&place.topic, index as i32),
+        PartitionIndex::All => partition.topic() == place.topic,
     }
 }

@@ -8,7 +8,7 @@ use scenarios::model::{
 };
 
 use super::verdict::{Conclusion, Evidence, check_run};
-use checks::{ExplainedAnomaly, Finding, Violation};
+use checks::{Finding, Harm, Violation};
 use engine::nemesis::PhaseRecord;
 
 /// The evidence of a run. `good` returns that of a passing run.
@@ -36,14 +36,14 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
     let partition = TopicPartition::new("orders", 0);
     let reason = "acks=1".to_owned();
     let responsible = Vec::new();
-    let loss = ExplainedAnomaly {
-        deleted: Vec::new(),
+    let loss = Harm {
+        check,
+        lost_parts: Vec::new(),
         is_written_by_mirror: false,
-        cluster: None,
         anomaly: Anomaly::Lost,
         effect: None,
         cause: checks::Cause::WeakAck(plan::history::Acks::Leader),
-        partition: partition.clone(),
+        subject: reports::model::HarmSubject::Partition(state::partition_name(&partition)),
         offsets: (0, 2),
         records: 3,
         event,
@@ -72,7 +72,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         evaluations: 10,
         examined: 10,
         violations: vec![violation],
-        labeled: if result == CheckResult::Harm { vec![loss] } else { Vec::new() },
+        harms: if result == CheckResult::Harm { vec![loss] } else { Vec::new() },
         explained: 3,
         causes: Default::default(),
         skipped: Default::default(),
@@ -249,7 +249,7 @@ fn accepting_one_anomaly_does_not_accept_another() {
 fn an_outage_alone_is_no_harm() {
     let unavailable = |seen: &mut Seen| {
         seen.findings[0] = finding(DURABLE, CheckResult::Harm);
-        seen.findings[0].labeled[0].anomaly = reports::model::Anomaly::Unavailable;
+        seen.findings[0].harms[0].anomaly = reports::model::Anomaly::Unavailable;
     };
     assert_verdict(unavailable, Verdict::Pass, Outcome::AsExpected, 0);
     let expected = |seen: &mut Seen| {

@@ -6,8 +6,9 @@ use std::cmp::Reverse;
 use std::sync::atomic::AtomicBool;
 
 use plan::Plan;
-use reports::effects::{rank, worst_harm};
+use reports::model::rank;
 use reports::model::{ItemKind, MAX_SEEDS, Report, ResultKind, SeedResult, SuiteItem, Verdict};
+use reports::render::effects::worst_harm;
 use run::planned_length;
 use run::suite::parallel_map;
 

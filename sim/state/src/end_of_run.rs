@@ -136,8 +136,8 @@ pub struct EndOfRun {
     pub settle: SettleEnd,
     /// Whether the run ended for this cluster with the loss of its site.
     pub is_site_lost: bool,
-    /// The ids of the records of which no site that is left has a copy.
-    pub lost_with_site: RangeSet,
+    /// The ids of the records of which no site that is left has a copy, by the index of their log.
+    pub lost_with_site: VecMap<usize, RangeSet>,
     /// What was [stuck](SettleEnd::Stuck).
     pub unsettled: Vec<Unsettled>,
     /// The records in the logs at the end of the run, whether acknowledged or not.

@@ -46,7 +46,7 @@ pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord, SettleEnd};
 pub use firings::{Firing, Firings};
 pub use model::sites::{FinalCluster, SiteModel};
 pub use model::*;
-pub use partitions::{candidates, effective_min_isr, node_ids};
+pub use partitions::{candidates, effective_min_isr, node_ids, partition_name};
 pub use pull_tracker::PullTracker;
 pub use stream_spec::{StreamContents, StreamSpec};
 pub use traffic::Traffic;

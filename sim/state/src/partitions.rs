@@ -3,6 +3,11 @@
 use broker::ids::NodeId;
 use broker::trace::PartitionSnapshot;
 
+/// Returns the name under which a report has a partition of the first cluster.
+pub fn partition_name(partition: &broker::ids::TopicPartition) -> reports::model::PartitionName {
+    reports::model::PartitionName::new(&partition.topic, partition.partition)
+}
+
 /// Returns `min.insync.replicas`, or the number of replicas if that is lower. Source: KIP-966.
 pub fn effective_min_isr(state: &PartitionSnapshot) -> usize {
     usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len())

@@ -8,7 +8,7 @@ use plan::history::Value;
 use plan::trace::offset_runs;
 
 /// A set of integers whose memory grows with the number of gaps, not with the number of members.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RangeSet {
     /// Start to end (exclusive). Ranges neither overlap nor touch.
     ranges: BTreeMap<i64, i64>,

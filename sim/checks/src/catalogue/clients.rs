@@ -7,7 +7,7 @@ use crate::EvidenceKind::{
     Ack, Append, Change, Fault, Heal, Lost, Overwrite, Quorum, Read, Restart, Role, Task, Truncation,
 };
 use crate::harm::{self, external};
-use crate::invariants::{application, consumer, group, leader, log, producer, stream, transaction};
+use crate::invariants::{application, consumer, group, leader, log, stream, transaction};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<log::AckedDurable>(

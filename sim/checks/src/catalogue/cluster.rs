@@ -388,7 +388,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a running consumer, group, share group or application that has readable records in a healthy cluster finishes a new one within a bound derived from its settings",
         "ours",
         &[Fault, Heal, Restart, Change, Commit, Read],
-        liveness::ReadersProgress::applies,
+        harm::liveness::ReadersProgress::applies,
     ).of_harm(),
     row::<isr::CandidatesKept>(
         "candidates-kept",

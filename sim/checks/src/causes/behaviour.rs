@@ -1,6 +1,6 @@
 //! What every cause declares about itself.
 
-use reports::model::{Anomaly as Harm, CauseKind};
+use reports::model::{Anomaly, CauseKind};
 
 use crate::anomaly::AnomalyKind;
 use crate::anomaly::AnomalyKind::*;
@@ -42,14 +42,14 @@ pub type Explains = &'static [&'static [Entry]];
 
 /// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application
 /// or another check lists the same harm.
-pub type Entry = (AnomalyKind, Option<Harm>);
+pub type Entry = (AnomalyKind, Option<Anomaly>);
 
-pub const LOST: Option<Harm> = Some(Harm::Lost);
-pub const DUPLICATED: Option<Harm> = Some(Harm::Duplicated);
-pub const REORDERED: Option<Harm> = Some(Harm::Reordered);
-pub const UNREAD: Option<Harm> = Some(Harm::Unread);
-pub const ABORTED: Option<Harm> = Some(Harm::Aborted);
-pub const FAILED: Option<Harm> = Some(Harm::Failed);
+pub const LOST: Option<Anomaly> = Some(Anomaly::Lost);
+pub const DUPLICATED: Option<Anomaly> = Some(Anomaly::Duplicated);
+pub const REORDERED: Option<Anomaly> = Some(Anomaly::Reordered);
+pub const UNREAD: Option<Anomaly> = Some(Anomaly::Unread);
+pub const ABORTED: Option<Anomaly> = Some(Anomaly::Aborted);
+pub const FAILED: Option<Anomaly> = Some(Anomaly::Failed);
 
 /// The work that is left when a client or a partition stops making progress.
 pub const NO_PROGRESS: &[Entry] = &[
@@ -58,7 +58,7 @@ pub const NO_PROGRESS: &[Entry] = &[
     (Unread, UNREAD),
     (OutputNotProduced, None),
     (Unresolved, FAILED),
-    (Unavailable, Some(Harm::Unavailable)),
+    (Unavailable, Some(Anomaly::Unavailable)),
 ];
 
 /// The ways in which the state or the results of a stream application can be wrong.

@@ -4,7 +4,7 @@ use broker::ids::Offset;
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, WorldEvent};
-use reports::model::{Anomaly as Harm, CauseKind};
+use reports::model::{Anomaly, CauseKind};
 use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
@@ -24,7 +24,7 @@ impl Behaviour for DamagedBatch {
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
-        &[&[(Damaged, Some(Harm::Damaged)), (Lost, LOST), (LostAfterRead, None)], NO_PROGRESS]
+        &[&[(Damaged, Some(Anomaly::Damaged)), (Lost, LOST), (LostAfterRead, None)], NO_PROGRESS]
     }
 
     fn text(&self) -> String {

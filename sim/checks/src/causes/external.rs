@@ -58,7 +58,7 @@ fn add_client_causes(model: &Model, labels: &mut Labels) {
             (None, Some(Acks::None)) => Cause::WeakAck(Acks::None),
             (None, _) => continue,
         };
-        labels.add(Label::new(cause, Scope::of_reported_sends(&sends.first.topic, index), sends.seen.0));
+        labels.add(Label::new(cause, Subject::ReportedSends.at(index as i64), sends.seen.0));
     }
     // An idempotent producer promises to send its records in order.
     let reordered = writes.reordered.iter().filter(|affected| !affected.producer.is_idempotent);

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, sort_by_key};
 use plan::trace::TraceEvent;
-use reports::model::{Anomaly as Harm, CauseKind};
+use reports::model::{Anomaly, CauseKind};
 use state::ContributingEvent;
 
 use crate::anomaly::{ObservedAnomaly, Observer, Scope, Subject};
@@ -166,7 +166,7 @@ pub struct ExplainedPart<'a> {
     /// The recorded cause that explains this part of the anomaly.
     pub label: &'a Label,
     /// The kind of harm under which a report lists this part, or `None` if it is only counted.
-    pub harm: Option<Harm>,
+    pub harm: Option<Anomaly>,
     /// The explained offsets or record ids, in the unit of the anomaly's first scope.
     pub range: Range<i64>,
 }

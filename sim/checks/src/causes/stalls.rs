@@ -16,7 +16,7 @@ use broker::wire::ClientError;
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, HostFailure, StopKind, WorldEvent};
 use plan::{HostId, Misconfiguration};
-use reports::model::{Anomaly as Harm, CauseKind, WaitReason};
+use reports::model::{Anomaly, CauseKind, WaitReason};
 use scenarios::model::OnFailure;
 use state::{EndOfRun, Model};
 
@@ -74,7 +74,7 @@ impl Behaviour for StallCause {
     }];
 
     fn explains(&self) -> Explains {
-        &[NO_PROGRESS, &[(AnomalyKind::Lagging, Some(Harm::Unreplicated))]]
+        &[NO_PROGRESS, &[(AnomalyKind::Lagging, Some(Anomaly::Unreplicated))]]
     }
 
     fn text(&self) -> String {

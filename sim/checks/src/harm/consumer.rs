@@ -222,7 +222,6 @@ mod tests {
     use broker::trace::BatchSummary;
     use plan::history::{HistoryEvent, PositionReason};
 
-    use super::*;
     use crate::fixture::*;
 
     const NAME: &str = "reads-monotonic";

@@ -182,13 +182,13 @@ mod tests {
     use plan::HostId;
     use plan::history::PositionReason;
     use plan::trace::{CrashMode, StopKind, WorldEvent};
-    use reports::model::Anomaly as Harm;
+    use reports::model::Anomaly;
     use state::CheckerConfig;
 
-    use crate::invariants::group::fixture::group_config;
     use super::*;
     use crate::fixture::Outcome;
     use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, batch, log, partition, values};
+    use crate::invariants::group::fixture::group_config;
 
     const NAME: &str = "group-reads-all";
 
@@ -279,14 +279,14 @@ mod tests {
     }
 
     /// Returns the explained losses: the kind of harm, the number of records and the reason.
-    fn labeled(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
+    fn labeled(trace: TraceBuilder) -> Vec<(Anomaly, u64, String)> {
         let result = trace.verdict(NAME);
         assert!(!result.is_unexplained(), "{result:?}");
-        result.labeled.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
+        result.harms.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
     }
 
-    fn unread(records: u64, reason: &str) -> (Harm, u64, String) {
-        (Harm::Unread, records, reason.to_owned())
+    fn unread(records: u64, reason: &str) -> (Anomaly, u64, String) {
+        (Anomaly::Unread, records, reason.to_owned())
     }
 
     #[test]
@@ -333,7 +333,7 @@ mod tests {
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         trace.move_to(9, PositionReason::Reset);
         trace.poll(9, values(0..1)).commit_acked(10);
-        let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
+        let deleted = (Anomaly::Lost, 3, "retention.ms=1".to_owned());
         assert_eq!(
             labeled(trace),
             [deleted, unread(4, "OFFSET_OUT_OF_RANGE, then auto.offset.reset=latest")]
@@ -362,8 +362,8 @@ mod tests {
         trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let result = trace.verdict_undrained(NAME);
-        let [loss] = &result.labeled[..] else { panic!("{result:?}") };
+        let [loss] = &result.harms[..] else { panic!("{result:?}") };
         assert_eq!(result.outcome(), Outcome::Harm);
-        assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
+        assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Anomaly::Lost, 3, "retention.ms=1"));
     }
 }

@@ -2,28 +2,27 @@
 
 use std::ops::Range;
 
-use broker::collections::{VecMap, VecSet, sort_by_key};
-use broker::ids::TopicPartition;
+use broker::collections::{VecSet, sort_by_key};
 use plan::trace::TraceEvent;
-use reports::model::{Anomaly as Harm, CauseKind, EffectKind};
+use reports::model::{Anomaly, CauseKind, EffectKind};
 use state::ranges::RangeSet;
 use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount};
-use crate::causes::mirror::MirrorCause;
 use crate::causes::unknown::{Stalled, Unknown};
 use crate::causes::{Cause, ExplainedPart, Labels};
 use crate::findings::inclusive;
-use crate::{CheckDefinition, ExplainedAnomaly, Finding, Findings, Violation, WHOLE_TOPIC};
+use crate::harm::{Harm, LostPart, subject_of};
+use crate::{CheckDefinition, Findings, Violation};
 
-/// Beyond this many entries, an explained loss is added to one with the same reason in another partition.
+/// Beyond this many entries, an explained loss is added to one with the same reason in another partition of its topic.
 const MAX_LISTED_LOSSES: usize = 256;
 
 /// The cause of a part of an anomaly, and how a report lists that part.
 struct LabeledPart {
     cause: Cause,
     /// `None` if the part is only counted.
-    harm: Option<Harm>,
+    harm: Option<Anomaly>,
     reason: String,
     responsible: Vec<ContributingEvent>,
     /// See [`Label::suspends_invariants`](crate::causes::Label::suspends_invariants).
@@ -69,8 +68,10 @@ impl LabeledPart {
 /// The anomalies of one check that are no violations.
 #[derive(Debug, Default)]
 pub struct ExplainedAnomalies {
-    /// The explained anomalies that harm an application.
-    pub labeled: Vec<ExplainedAnomaly>,
+    /// The name of the check.
+    pub check: &'static str,
+    /// Those that harm an application.
+    pub harms: Vec<Harm>,
     /// How many records or observations were explained.
     pub explained: u64,
     /// The kinds of cause that explained the check's anomalies.
@@ -173,32 +174,27 @@ impl ExplainedAnomalies {
             return;
         };
         responsible.extend(anomaly.evidence.iter().cloned());
-        if responsible.is_empty() && harm == Harm::Lost {
+        if responsible.is_empty() && harm == Anomaly::Lost {
             responsible.push(ContributingEvent::event(event, reason.clone()));
         }
         sort_by_key(&mut responsible, |step| step.event);
-        let of_log = || anomaly.log.map(|log| model.log(log).id.partition.clone());
+        let of_log = || anomaly.log.map(|log| subject_of(&model.log(log).id.partition));
         let is_owner =
             |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
         let owner = anomaly.group.as_deref().filter(is_owner);
-        let mut deleted = Vec::new();
-        if let (Harm::Lost, true, Some(log), Some(offsets)) =
-            (harm, is_deletion(&cause), anomaly.log, offsets)
-        {
-            deleted.push((log, offsets.clone(), records));
+        let mut lost_parts = Vec::new();
+        if harm == Anomaly::Lost {
+            let place = anomaly.log.zip(offsets.cloned());
+            lost_parts.push(LostPart { place, ids: anomaly.ids_at(offsets), count: records });
         }
-        self.merge_loss(ExplainedAnomaly {
-            deleted,
+        self.merge_loss(Harm {
+            check: self.check,
+            lost_parts,
             is_written_by_mirror: false,
             anomaly: harm,
             effect: exact_effect(anomaly, harm, &cause),
             cause: cause.clone(),
-            partition: anomaly
-                .reported_partition
-                .clone()
-                .or_else(of_log)
-                .unwrap_or_else(|| TopicPartition::new("", WHOLE_TOPIC)),
-            cluster: anomaly.cluster.clone(),
+            subject: anomaly.harmed.clone().or_else(of_log).unwrap_or_default(),
             offsets: offsets.map_or((-1, -1), inclusive),
             records,
             event: event.event,
@@ -211,49 +207,52 @@ impl ExplainedAnomalies {
 
     /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever
     /// dropped.
-    fn merge_loss(&mut self, loss: ExplainedAnomaly) {
-        let is_full = self.labeled.len() >= MAX_LISTED_LOSSES;
-        let has_same_reason = |entry: &ExplainedAnomaly| {
+    fn merge_loss(&mut self, loss: Harm) {
+        let is_full = self.harms.len() >= MAX_LISTED_LOSSES;
+        let has_same_reason = |entry: &Harm| {
             (entry.anomaly, entry.effect, entry.cause.kind(), &entry.reason)
                 == (loss.anomaly, loss.effect, loss.cause.kind(), &loss.reason)
         };
-        let is_same_entry = |entry: &ExplainedAnomaly| {
+        let is_same_entry = |entry: &Harm| {
             has_same_reason(entry)
-                && (&entry.partition, &entry.cluster) == (&loss.partition, &loss.cluster)
+                && entry.subject == loss.subject
                 && (entry.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
         };
-        let keeps_details = self.labeled.len() < Findings::MAX_VIOLATIONS;
-        let same = self.labeled.iter().rposition(|entry| {
+        let has_same_row = |entry: &Harm| entry.subject.effect_subject() == loss.subject.effect_subject();
+        let keeps_details = self.harms.len() < Findings::MAX_VIOLATIONS;
+        let same = self.harms.iter().rposition(|entry| {
             is_same_entry(entry) && (!keeps_details || entry.responsible == loss.responsible)
         });
-        if let Some(entry) = same.map(|index| &mut self.labeled[index]) {
+        if let Some(entry) = same.map(|index| &mut self.harms[index]) {
             entry.offsets = (entry.offsets.0.min(loss.offsets.0), entry.offsets.1.max(loss.offsets.1));
             entry.records += loss.records;
-            entry.deleted.extend(loss.deleted);
+            entry.lost_parts.extend(loss.lost_parts);
             entry.event = loss.event;
             entry.at = loss.at;
-        } else if let Some(entry) = self.labeled.iter_mut().find(|entry| is_full && has_same_reason(entry)) {
+        } else if let Some(entry) =
+            self.harms.iter_mut().find(|entry| is_full && has_same_reason(entry) && has_same_row(entry))
+        {
             entry.records += loss.records;
-            entry.deleted.extend(loss.deleted);
+            entry.lost_parts.extend(loss.lost_parts);
         } else {
-            self.labeled.push(loss);
+            self.harms.push(loss);
         }
     }
 }
 
 /// Returns what has happened to records that count as lost although no log has lost them, or as failed although they
 /// may have been written.
-fn exact_effect(anomaly: &ObservedAnomaly, harm: Harm, cause: &Cause) -> Option<EffectKind> {
+fn exact_effect(anomaly: &ObservedAnomaly, harm: Anomaly, cause: &Cause) -> Option<EffectKind> {
     use AnomalyKind::*;
     if let Cause::Application(error) = cause
         && let Some(effect) = error.effect()
     {
         return Some(effect);
     }
-    if harm == Harm::Failed && (anomaly.is_indeterminate || anomaly.kind == Unresolved) {
+    if harm == Anomaly::Failed && (anomaly.is_indeterminate || anomaly.kind == Unresolved) {
         return Some(EffectKind::UnknownOutcome);
     }
-    if harm != Harm::Lost {
+    if harm != Anomaly::Lost {
         return None;
     }
     Some(match (cause.kind(), anomaly.kind) {
@@ -267,56 +266,6 @@ fn exact_effect(anomaly: &ObservedAnomaly, harm: Harm, cause: &Cause) -> Option<
         }
         _ => return None,
     })
-}
-
-fn is_deletion(cause: &Cause) -> bool {
-    matches!(cause.kind(), CauseKind::DeletedByRequest | CauseKind::Retention)
-}
-
-/// Leaves each deleted record in only one loss, however many readers and flows have missed it.
-pub(crate) fn list_deletions_once(findings: &mut [Finding], model: &Model) {
-    let mut listed = VecMap::<usize, RangeSet>::new();
-    for finding in findings.iter_mut() {
-        for loss in &mut finding.labeled {
-            for (log, offsets, records) in &loss.deleted {
-                let listed = listed.entry(*log).or_default();
-                let shared = listed.overlaps(offsets.start, offsets.end).into_iter();
-                let count: u64 =
-                    shared.map(|(from, to)| model.log(*log).readable_between(from, to, false)).sum();
-                loss.records -= count.min(*records);
-                listed.insert_range(offsets.start, offsets.end);
-            }
-        }
-        finding.labeled.retain(|loss| loss.records > 0 || loss.deleted.is_empty());
-    }
-    remove_uncopied(findings);
-}
-
-/// Removes the records that the first cluster deleted before they were copied from its own losses, so that the totals
-/// count them once.
-fn remove_uncopied(findings: &mut [Finding]) {
-    let is_uncopied = |loss: &&ExplainedAnomaly| {
-        loss.cause == Cause::Mirror(MirrorCause::SourceDeleted) && loss.cluster.is_none()
-    };
-    for uncopied in
-        findings.iter().flat_map(|finding| &finding.labeled).filter(is_uncopied).cloned().collect::<Vec<_>>()
-    {
-        let has_others = |loss: &mut ExplainedAnomaly| {
-            let shared = loss.offsets.1.min(uncopied.offsets.1) + 1 - loss.offsets.0.max(uncopied.offsets.0);
-            if !is_deletion(&loss.cause)
-                || loss.anomaly != Harm::Lost
-                || loss.partition != uncopied.partition
-                || shared <= 0
-            {
-                return true;
-            }
-            loss.records = loss.records.saturating_sub(uncopied.records.min(shared as u64));
-            loss.records > 0
-        };
-        for finding in findings.iter_mut() {
-            finding.labeled.retain_mut(has_others);
-        }
-    }
 }
 
 /// Returns the violation for these offsets of an anomaly.
@@ -351,6 +300,16 @@ impl ObservedAnomaly {
             RecordCount::Readable { .. } if self.log.is_none() => Some(1),
             _ => None,
         }
+    }
+
+    /// Returns the identities of its records at these of its offsets, if the check has named them.
+    fn ids_at(&self, part: Option<&Range<i64>>) -> Vec<Range<i64>> {
+        let (RecordCount::Each, Some(all), Some(part)) = (self.record_count, &self.offsets, part) else {
+            return self.ids.clone();
+        };
+        let ids = self.ids.iter().cloned().flatten().skip((part.start - all.start) as usize);
+        let ids: RangeSet = ids.take((part.end - part.start) as usize).map(|id| id..id + 1).collect();
+        ids.ranges().collect()
     }
 
     /// Returns the number and the offsets of the records in a part of the first scope, unless none is readable.

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use plan::history::Value;
+use reports::model::HarmSubject;
+use state::partition_name;
 use state::sites::{CopiedPartition, Record, SiteModel};
 use thiserror::Error;
 
+use super::external::describe;
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount, Subject};
 use crate::invariants::mirror::SiteCheck;
 use crate::{Findings, Problem};
-use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount, Subject};
-use super::external::describe;
 
 /// The ways in which the checks of this file can be violated.
 #[derive(Debug, Error)]
@@ -49,10 +51,10 @@ fn of_records<P: Into<Problem>>(
     let problem = describe(copied.partition.clone(), offsets.clone());
     let anomaly =
         ObservedAnomaly::new(kind, [subject.over(records.start as i64..records.end as i64)], problem);
+    let partition = partition_name(&copied.partition).in_cluster(copied.label.as_deref());
     ObservedAnomaly {
         record_count: RecordCount::Each,
-        cluster: copied.label.clone(),
-        ..anomaly.at(None, offsets).reported_under(copied.partition.clone())
+        ..anomaly.at(None, offsets).harming(HarmSubject::Partition(partition))
     }
 }
 
@@ -129,7 +131,9 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
             partition,
             offsets,
         };
-        let anomaly = of_records(AnomalyKind::Lost, Subject::Copies(index), copied, range, problem);
+        let ids = copied.records[range.clone()].iter().map(|record| record.value().0 as i64);
+        let anomaly = of_records(AnomalyKind::Lost, Subject::Copies(index), copied, range, problem)
+            .with_ids(ids.map(|id| id..id + 1));
         let pass = passes.iter().rfind(|pass| pass.began.at <= at).map(|pass| pass.began.clone());
         findings.anomaly(anomaly.occurred_at(sites.event_at(at)).with_evidence(pass));
     }

@@ -11,7 +11,13 @@
 //! | `liveness/` | what is left undone or unavailable at the end |
 //! | `external/` | external clients |
 //!
-//! `label.rs` gives each anomaly its cause, also that of an invariant.
+//! The other files follow a harm from any check, also an invariant, to the report.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `value.rs` | [`Harm`] |
+//! | `label.rs` | gives each anomaly its cause, or makes it a violation |
+//! | `settle.rs` | lists each harm once, and compares the losses with the ledger |
 
 pub mod consumer;
 pub mod external;
@@ -20,6 +26,12 @@ pub(crate) mod label;
 pub mod liveness;
 pub mod mirror;
 pub mod producer;
+pub(crate) mod settle;
 pub mod share;
 pub mod stream;
 pub mod transaction;
+mod value;
+
+pub use settle::{ClusterLosses, listed, settle};
+pub(crate) use value::subject_of;
+pub use value::{Harm, LostPart};

@@ -3,16 +3,14 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
-use broker::share::ShareChange;
-use plan::PlannedShareGroup;
+use broker::ids::Offset;
 use plan::trace::TraceEvent;
 use state::ranges::{RangeMap, RangeSet};
 use state::{EndOfRun, Model, ModelStep, ShareKey, SharePartition};
 use thiserror::Error;
 
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope};
 use crate::invariants::share::Changed;
-use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Scope, Subject};
 use crate::{Check, Findings, Interest, Problem};
 
 /// The ways in which the check of this file can be violated.

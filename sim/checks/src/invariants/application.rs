@@ -29,7 +29,7 @@ enum RecoveryViolation {
 }
 
 /// How long a running consumer may stall while no fault is active.
-const RECOVERY_TIME: Duration = Duration::from_micros(reports::effects::WARNING_US);
+const RECOVERY_TIME: Duration = Duration::from_micros(reports::model::WARNING_US);
 
 /// Checks that no instance of a command exits with an error unless a fault was active shortly before, that none is in a
 /// crash loop, and that no consumer stalls until the scenario restarts it. Source: ours.

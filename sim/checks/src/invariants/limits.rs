@@ -249,14 +249,12 @@ fn endless_stalls(measured: &Measurements, end: &EndOfRun, model: &Model) -> Vec
             continue;
         }
         for stall in reader.stalls.iter().filter(|stall| !stall.is_resolved) {
-            let partition = stall.partition.clone();
+            let partition = stall.partition.to_string();
             stalls.push(Unsettled::ReaderStalled { reader: reader.name.clone(), partition });
         }
     }
     // A member that is still processing its last poll is not stuck.
-    if !stalls.is_empty()
-        && model.ledger().totals(end, model).readers.values().all(|reader| reader.pending == 0)
-    {
+    if !stalls.is_empty() && model.ledger().readers(end, model).values().all(|reader| reader.pending == 0) {
         stalls.clear();
     }
     stalls

@@ -25,9 +25,9 @@
 //! | `mirror/` | MirrorMaker, across clusters |
 //! | `application.rs` | the command of `kafkasim test` |
 
+pub mod application;
 pub mod assertions;
 pub mod consumer;
-pub mod application;
 pub mod group;
 pub mod isr;
 pub mod leader;

@@ -4,7 +4,7 @@ use broker::time::{Duration, Instant};
 use plan::history::Acks;
 use reports::model::WaitReason;
 use reports::model::{Availability, Window};
-use state::Model;
+use state::{Model, partition_name};
 
 use super::Measurements;
 use crate::causes::outages::{Outages, main_cause};
@@ -48,7 +48,9 @@ impl Measurements {
             if model.log_of(&log.id.partition) != Some(index) || config.has_consumer_of(topic) {
                 continue;
             }
-            let Some(partition) = self.availability.get_mut(&log.id.partition.to_string()) else { continue };
+            let Some(partition) = self.availability.get_mut(&partition_name(&log.id.partition)) else {
+                continue;
+            };
             // Only a restoration reads a changelog, so the time between two reads says nothing.
             let is_changelog = config.streams.values().any(|stream| stream.is_changelog(topic));
             // With `acks=0`, no write waits, so only the reads show an outage of the cluster.
@@ -71,7 +73,7 @@ impl Measurements {
     fn add_producer_waits(&mut self, outages: &Outages, model: &Model) {
         for producer in &model.config().producers {
             let name = model.name(producer.host);
-            let partitions = || model.logs_of(&producer.topic).map(|log| log.id.partition.to_string());
+            let partitions = || model.logs_of(&producer.topic).map(|log| partition_name(&log.id.partition));
             for (from, to) in outages.bootstrap_waits.periods(producer.host, model.now()) {
                 let covers = |window: &Window| {
                     let overlap = window.to_us.min(to.0).saturating_sub(window.from_us.max(from.0));

@@ -22,7 +22,7 @@ use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{
-    Availability, ControllerElection, DroppedRecords, Failover, Group, IsrChange, Truncation,
+    Availability, ControllerElection, DroppedRecords, Failover, Group, IsrChange, PartitionName, Truncation,
 };
 use state::commit_times::CommitTimes;
 
@@ -73,7 +73,7 @@ pub struct Measurements {
     /// Stream applications, by `application.id`.
     pub streams: BTreeMap<String, reports::model::Stream>,
     /// The availability of each partition, keyed by `topic/index`.
-    pub availability: BTreeMap<String, Availability>,
+    pub availability: BTreeMap<PartitionName, Availability>,
     /// The totals of external clients.
     pub external: reports::model::ExternalClients,
     /// The flows, lost sites and failovers of a run with several clusters.
@@ -411,7 +411,7 @@ impl Meter {
         self.measured.mirroring = end.sites.as_deref().map(mirrors::measure);
         for (partition, mut tracker) in std::mem::take(&mut self.partitions) {
             tracker.finish(end.at, model);
-            self.measured.availability.insert(partition.to_string(), tracker.availability);
+            self.measured.availability.insert(state::partition_name(&partition), tracker.availability);
         }
         self.measured.readers = self.readers.finish(end.at, model);
         std::mem::take(&mut self.measured)

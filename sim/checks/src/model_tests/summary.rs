@@ -115,7 +115,7 @@ fn a_loss_of_old_records_is_counted_exactly() {
     trace.crash(1, CrashMode::Power).open(1, 1, &batches()[..5]);
     trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 10);
     let finding = trace.verdict("acked-writes-durable");
-    let lost = &finding.labeled[0];
+    let lost = &finding.harms[0];
     assert_eq!((finding.outcome(), lost.offsets), (Outcome::Harm, (10, 2 * BATCHES - 1)));
 }
 

@@ -38,8 +38,8 @@ fn notify_clients(trace: &mut TraceBuilder) {
 fn records_of_a_topic_deleted_on_request_are_an_explained_loss() {
     let result = deleted(true).verdict("acked-writes-durable");
     assert_eq!(result.outcome(), Outcome::Harm);
-    assert_eq!((result.labeled[0].records, result.labeled[0].offsets), (2, (0, 1)));
-    assert_eq!(result.labeled[0].responsible[0].fault.as_deref(), Some("drop#1"));
+    assert_eq!((result.harms[0].records, result.harms[0].offsets), (2, (0, 1)));
+    assert_eq!(result.harms[0].responsible[0].fault.as_deref(), Some("drop#1"));
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
+use diagnosis::effects::periods_of;
 use reports::Report;
-use reports::effects::periods_of;
-use reports::model::{Alert, AlertState, EffectLevel, FirstAlert, Harm, Period, ResolvedAlert};
+use reports::model::{Alert, AlertState, AlertedEffect, EffectLevel, FirstAlert, Period, ResolvedAlert};
 
 use super::history::{Evaluated, Firing, History};
 use super::scrape::SECOND;
@@ -19,7 +19,7 @@ pub struct Incident {
     /// The time of the first fault, or else the start of the first effect.
     pub start_us: u64,
     /// The effects, without their alerts.
-    harms: Vec<Harm>,
+    harms: Vec<AlertedEffect>,
     /// All periods of the effects.
     periods: Vec<Period>,
 }
@@ -44,12 +44,12 @@ impl Incident {
                 periods.push(whole);
             }
             let description = effect.to_string();
-            incident.harms.push(Harm {
+            incident.harms.push(AlertedEffect {
                 effect: index,
                 description,
                 period: periods[0],
                 is_timed,
-                ..Harm::default()
+                ..AlertedEffect::default()
             });
             incident.periods.extend(periods);
         }
@@ -71,7 +71,7 @@ impl Incident {
     }
 
     /// Returns each effect with its alerts.
-    pub fn harms(&self, alerts: &[Evaluated]) -> Vec<Harm> {
+    pub fn harms(&self, alerts: &[Evaluated]) -> Vec<AlertedEffect> {
         let mut harms = self.harms.clone();
         for harm in &mut harms {
             let period = harm.period;

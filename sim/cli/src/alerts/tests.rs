@@ -25,11 +25,11 @@ fn outage() -> Report {
     report.run.time.end_us = 600 * SECOND;
     report.faults.push(Fault { fired_at_us: 60 * SECOND, ..Fault::default() });
     let window = Window { from_us: 180 * SECOND, to_us: 420 * SECOND, ..Window::default() };
-    report
-        .cluster
-        .availability
-        .insert("orders/0".into(), Availability { windows: vec![window], ..Default::default() });
-    report.effects = reports::effects::of(&report, Default::default());
+    report.cluster.availability.insert(
+        reports::model::PartitionName::new("orders", 0),
+        Availability { windows: vec![window], ..Default::default() },
+    );
+    report.effects = diagnosis::effects::of(&report, Default::default());
     report
 }
 

@@ -9,7 +9,7 @@ use checks::causes::write_wait::{Detail, WriteWait};
 use checks::measure::corrections::stopped_high_watermark;
 use plan::history::Acks;
 use reports::model::{Availability, NoticeKind, WaitReason, Window};
-use state::{Model, ProducerSpec};
+use state::{Model, ProducerSpec, partition_name};
 
 use super::reason::{NOTABLE, Reason, Times, summarize};
 use super::unanswered::Unanswered;
@@ -29,7 +29,7 @@ impl WriteReasons<'_> {
             if self.model.log_of(&log.id.partition) != Some(index) {
                 continue;
             }
-            let Some(partition) = availability.get_mut(&log.id.partition.to_string()) else { continue };
+            let Some(partition) = availability.get_mut(&partition_name(&log.id.partition)) else { continue };
             for window in &mut partition.windows {
                 let Some(reason) = self.reason(&log.id.partition, window) else { continue };
                 if matches!(reason.kind, WaitReason::NoQuorum | WaitReason::NoEligibleReplica) {

@@ -70,7 +70,7 @@ fn drop_least_important(picked: &mut Vec<(EvidenceKind, EvidenceStep)>) {
 
 /// Returns the names of the first affected records whose producers are known from the trace.
 fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<String> {
-    let (Some(partition), Some((first, last))) = (query.partition, query.offsets) else {
+    let (Some(partition), Some((first, last))) = (query.partition.as_ref(), query.offsets) else {
         return Vec::new();
     };
     let mut named: Vec<(Offset, String)> = Vec::new();
@@ -127,7 +127,7 @@ impl<'a> Selector<'a> {
         let mut hosts = VecSet::new();
         let mut key_hosts: VecSet<HostId> = query.host.into_iter().collect();
         let mut last_change = 0;
-        if let Some(partition) = query.partition {
+        if let Some(partition) = query.partition.as_ref() {
             let mut state = PartitionState::default();
             for (at, event) in trace.iter().enumerate() {
                 if !state.observe(partition, event) {
@@ -193,7 +193,7 @@ impl<'a> Selector<'a> {
         let trace = self.trace;
         for (at, event) in trace.iter().enumerate() {
             let before = self.state.registration.clone();
-            let is_change = match self.query.partition {
+            let is_change = match self.query.partition.as_ref() {
                 Some(partition) => {
                     self.reopened(at, partition);
                     self.state.observe(partition, event)
@@ -230,7 +230,7 @@ impl<'a> Selector<'a> {
             _ => false,
         };
         let is_of_group = self.query.group.is_none_or(|group| *group == *event.group);
-        if is_relevant && is_of_group && self.query.partition == Some(&event.log.partition) {
+        if is_relevant && is_of_group && self.query.partition.as_ref() == Some(&event.log.partition) {
             self.pick(EvidenceKind::Share, at, describe_share(event), StepState::default());
         }
     }
@@ -243,7 +243,7 @@ impl<'a> Selector<'a> {
             _ => return,
         };
         let is_relevant = self.query.offsets.is_some_and(|(first, _)| offsets.contains(&first));
-        if is_relevant && self.query.partition == Some(&event.log.partition) {
+        if is_relevant && self.query.partition.as_ref() == Some(&event.log.partition) {
             self.pick(EvidenceKind::Tiering, at, describe_tiered(event), StepState::default());
         }
     }
@@ -339,7 +339,8 @@ impl<'a> Selector<'a> {
         {
             return;
         }
-        if at > self.last_change && self.query.partition.is_some() && self.query.check != "reads-monotonic" {
+        let has_subject = self.query.partition.is_some() || self.query.is_harm;
+        if at > self.last_change && has_subject && self.query.check != "reads-monotonic" {
             return;
         }
         let step = self.step(at, format!("{} is over", super::describe::firing(&firing.id, firing.n)));
@@ -378,7 +379,7 @@ impl<'a> Selector<'a> {
             }
             return;
         }
-        if self.query.partition.is_none() || log_of(observation) != self.query.partition {
+        if self.query.partition.is_none() || log_of(observation) != self.query.partition.as_ref() {
             return;
         }
         let first = self.query.offsets.map(|(first, _)| first);
@@ -419,7 +420,9 @@ impl<'a> Selector<'a> {
     }
 
     fn pick_record_event(&mut self, at: usize, observation: &Observation, mut step_state: StepState) {
-        let (Some(partition), Some(offset)) = (self.query.partition, step_state.offset) else { return };
+        let (Some(partition), Some(offset)) = (self.query.partition.as_ref(), step_state.offset) else {
+            return;
+        };
         let (kind, description) = if Some(at) == self.window.append {
             (EvidenceKind::Append, format!("appends {partition}@{offset} as the leader"))
         } else if Some(at) == self.window.commit {

@@ -2,7 +2,7 @@
 
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use checks::{ExplainedAnomaly, Violation};
+use checks::{Harm, Violation};
 use plan::HostId;
 
 /// A finding to explain.
@@ -12,7 +12,7 @@ pub struct ExplainQuery<'a> {
     /// includes.
     pub check: &'a str,
     /// The partition concerned.
-    pub partition: Option<&'a TopicPartition>,
+    pub partition: Option<TopicPartition>,
     /// First and last offset concerned.
     pub offsets: Option<(Offset, Offset)>,
     /// The consumer group concerned.
@@ -25,6 +25,8 @@ pub struct ExplainQuery<'a> {
     pub host: Option<HostId>,
     /// A one-sentence summary of the finding, used as the text of the last step.
     pub summary: &'a str,
+    /// Whether the finding is a harm, and not a violation.
+    pub is_harm: bool,
 }
 
 impl<'a> ExplainQuery<'a> {
@@ -32,27 +34,29 @@ impl<'a> ExplainQuery<'a> {
     pub fn of_violation(check: &'a str, violation: &'a Violation) -> ExplainQuery<'a> {
         ExplainQuery {
             check,
-            partition: violation.partition.as_ref(),
+            partition: violation.partition.clone(),
             offsets: violation.offsets,
             group: violation.group.as_deref(),
             event: violation.event,
             at: violation.at,
             host: violation.host,
             summary: &violation.summary,
+            is_harm: false,
         }
     }
 
-    /// Creates the query that explains an explained loss.
-    pub fn of_loss(check: &'a str, loss: &'a ExplainedAnomaly) -> ExplainQuery<'a> {
+    /// Creates the query that explains a harm.
+    pub fn of_harm(harm: &'a Harm) -> ExplainQuery<'a> {
         ExplainQuery {
-            check,
-            partition: Some(&loss.partition),
-            offsets: Some(loss.offsets),
-            group: loss.group.as_deref(),
-            event: loss.event,
-            at: loss.at,
+            check: harm.check,
+            partition: harm.partition(),
+            offsets: Some(harm.offsets),
+            group: harm.group.as_deref(),
+            event: harm.event,
+            at: harm.at,
             host: None,
-            summary: &loss.reason,
+            summary: &harm.reason,
+            is_harm: true,
         }
     }
 }

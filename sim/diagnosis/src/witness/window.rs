@@ -41,7 +41,7 @@ pub(super) fn find(
     trace: &[TraceEvent],
 ) -> Window {
     let mut window = Window::default();
-    let Some(partition) = query.partition else {
+    let Some(partition) = query.partition.as_ref() else {
         if evidence_kinds.contains(&EvidenceKind::Quorum) {
             window.others = last(trace, QUORUM_EVENTS, is_quorum);
             window.start = window.others.first().copied().unwrap_or(trace.len());

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use broker::collections::sort_by_key;
-use broker::ids::METADATA_TOPIC;
 use broker::trace::PartitionSnapshot;
 use checks::{Finding, WithinLimits};
 use plan::{Plan, Site};
-use reports::model::{CheckResult, EndReason};
+use reports::model::{CheckResult, EndReason, HarmSubject};
 use scenarios::model::FaultAction;
 use state::FinalCluster;
 
@@ -151,8 +150,9 @@ pub(crate) fn merge(outcome: &mut RunOutcome) {
 /// `mirror-copies-all` reports those that stay without a copy.
 fn mark_mirror_writes(findings: &mut [Finding], plan: &Plan) {
     let of_leaders = findings.iter_mut().filter(|finding| finding.check == "leader-complete");
-    for loss in of_leaders.flat_map(|finding| &mut finding.labeled) {
-        loss.is_written_by_mirror = plan.is_written_by_mirror(&loss.partition.topic);
+    for loss in of_leaders.flat_map(|finding| &mut finding.harms) {
+        loss.is_written_by_mirror =
+            loss.subject.topic().is_some_and(|topic| plan.is_written_by_mirror(topic));
     }
 }
 
@@ -160,9 +160,11 @@ fn merge_finding(finding: &mut Finding, mut of_site: Finding, site: &Site) {
     for violation in &mut of_site.violations {
         violation.summary = format!("on {}, {}", site.name, violation.summary);
     }
-    for loss in &mut of_site.labeled {
+    for loss in &mut of_site.harms {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
-        loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
+        if let HarmSubject::Partition(partition) = &mut loss.subject {
+            *partition = partition.clone().in_cluster(Some(&site.name));
+        }
     }
     use CheckResult::{Harm, Held, NotChecked, Vacuous, Violated};
     let rank =
@@ -176,7 +178,7 @@ fn merge_finding(finding: &mut Finding, mut of_site: Finding, site: &Site) {
     finding.examined += of_site.examined;
     finding.explained += of_site.explained;
     finding.violations.extend(of_site.violations);
-    finding.labeled.extend(of_site.labeled);
+    finding.harms.extend(of_site.harms);
     finding.causes.extend(of_site.causes);
     finding.not_checked = finding
         .not_checked

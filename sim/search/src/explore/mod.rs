@@ -33,7 +33,6 @@ use broker::time::Duration;
 use plan::Plan;
 use plan::seed::Seed;
 use reports::model::{Anomaly, CauseKind, Verdict};
-use reports::render::is_about_records;
 use run::{RunOptions, RunOutcome, RunSetup, SearchStrategy, simulate, simulate_with_strategy};
 use scenarios::Parsed;
 use scenarios::model::Micros;
@@ -406,8 +405,8 @@ impl Leaf {
 fn harm(outcome: &RunOutcome) -> (BTreeMap<Anomaly, u64>, u64) {
     let mut harm = BTreeMap::new();
     let mut internal = 0;
-    for (_, loss) in outcome.losses() {
-        if is_about_records(&loss.partition_label()) && !loss.is_written_by_mirror {
+    for loss in &outcome.harms {
+        if loss.counts_records() {
             *harm.entry(loss.anomaly).or_default() += loss.records
         } else {
             // A lost quorum has no record count.

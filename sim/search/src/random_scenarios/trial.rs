@@ -1,7 +1,7 @@
 //! Runs a random plan and extracts its notable result.
 
 use broker::collections::sort;
-use checks::{Cause, ExplainedAnomaly};
+use checks::{Cause, Harm};
 use plan::Plan;
 use plan::seed::Seed;
 use reports::model::{CauseKind, Verdict};
@@ -54,9 +54,9 @@ impl Problem {
             Verdict::Inconclusive if has_stopped_early(outcome) => None,
             Verdict::Inconclusive => Some(with_reasons("inconclusive")),
             Verdict::Pass | Verdict::Harm => {
-                let (check, loss) = unaccepted(outcome).find(|(_, loss)| !is_unavoidable_breakdown(loss))?;
+                let loss = unaccepted(outcome).find(|loss| !is_unavoidable_breakdown(loss))?;
                 let summary =
-                    format!("{check} found {} {}: {}", loss.partition_label(), loss.anomaly, loss.reason);
+                    format!("{} found {} {}: {}", loss.check, loss.subject, loss.anomaly, loss.reason);
                 Some(Problem { check: Problem::UNACCEPTED.to_owned(), summary })
             }
         }
@@ -95,17 +95,17 @@ fn has_stopped_early(outcome: &RunOutcome) -> bool {
         && outcome.check_results.stopped_at.is_some()
 }
 
-/// Returns the anomalies that a plan does not accept, each with its check.
-fn unaccepted(outcome: &RunOutcome) -> impl Iterator<Item = (&str, &ExplainedAnomaly)> {
-    // Not `RunOutcome::losses`, which omits a loss that another check reports with another cause.
+/// Returns the harm that a plan does not accept.
+fn unaccepted(outcome: &RunOutcome) -> impl Iterator<Item = &Harm> {
+    // Not `RunOutcome::harms`, which omits a loss that another check reports with another cause.
     let findings = outcome.check_results.findings.iter();
-    let all = findings.flat_map(|finding| finding.labeled.iter().map(|loss| (finding.check, loss)));
-    all.filter(|(_, loss)| !loss.is_accepted(&outcome.plan.expect.accept))
+    let all = findings.flat_map(|finding| &finding.harms);
+    all.filter(|loss| !loss.is_accepted(&outcome.plan.expect.accept))
 }
 
 /// Returns whether an anomaly is a breakdown of a migration that neither a config nor the operator can avoid. Accepting
 /// its cause, `metadata-lost`, would cover every other loss of metadata too.
-fn is_unavoidable_breakdown(loss: &ExplainedAnomaly) -> bool {
+fn is_unavoidable_breakdown(loss: &Harm) -> bool {
     matches!(loss.cause, Cause::MigrationBrokeDown(how) if how.is_unavoidable())
 }
 
@@ -130,8 +130,7 @@ impl Trial {
 
 /// Returns each anomaly that one of the wanted causes explains, with its reason, once.
 pub fn labeled(outcome: &RunOutcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
-    let losses =
-        outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause.kind()));
+    let losses = outcome.harms.iter().filter(|loss| is_wanted(loss.cause.kind()));
     let mut labeled: Vec<String> = losses.map(|loss| format!("{}: {}", loss.anomaly, loss.reason)).collect();
     sort(&mut labeled);
     labeled.dedup();

@@ -175,7 +175,7 @@ impl Recorder {
     fn partition(&mut self, partition: &TopicPartition) -> &mut Partition {
         // Avoid the entry API, which would clone the name for every batch.
         if !self.partitions.contains_key(partition) {
-            let new = Partition { name: partition.to_string(), ..Partition::default() };
+            let new = Partition { name: state::partition_name(partition), ..Partition::default() };
             self.partitions.insert(partition.clone(), new);
         }
         self.partitions.get_mut(partition).expect("inserted above")

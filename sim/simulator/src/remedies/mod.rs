@@ -13,8 +13,8 @@ pub mod cluster;
 mod editor;
 mod table;
 
-use checks::ExplainedAnomaly;
-use reports::effects::{anomalies_of, members_of};
+use checks::Harm;
+use diagnosis::effects::members_of;
 use reports::model::{
     AdvisedChange, ChangeStatus, EffectLevel, EffectSubject, Report, RunEffect, WITHIN_LIMITS,
 };
@@ -81,14 +81,13 @@ fn of_effects(
     outcome: &RunOutcome,
     file: editor::File<'_>,
 ) -> Vec<Suggestion> {
-    let losses = outcome.losses();
     let mut all: Vec<Suggestion> = Vec::new();
     for (index, effect) in effects.iter().enumerate() {
         let mut changes = Vec::new();
         for member in members_of(effect, report) {
-            let mut parts: Vec<_> = anomalies_of(&member, report).collect();
+            let mut parts: Vec<_> = report.anomalies_of(&member).collect();
             parts.sort_by_key(|(_, part)| std::cmp::Reverse(part.count));
-            let causes: Vec<_> = parts.iter().map(|(index, _)| losses[*index].1).collect();
+            let causes: Vec<_> = parts.iter().map(|(index, _)| &outcome.harms[*index]).collect();
             merge_alike(&mut changes, changes_for(&member, &causes, report, outcome, file));
         }
         for change in changes {
@@ -119,7 +118,7 @@ fn merge_alike(changes: &mut Vec<Change>, further: Vec<Change>) {
 /// Returns the changes to try against one effect, which adds up these losses.
 fn changes_for(
     effect: &RunEffect,
-    losses: &[&ExplainedAnomaly],
+    losses: &[&Harm],
     report: &Report,
     outcome: &RunOutcome,
     file: editor::File<'_>,

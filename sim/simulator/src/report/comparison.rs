@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reports::effects::{Measurements, row_of};
+use diagnosis::effects::Measurements;
 use reports::model::{
     AdvisedChange, Anomaly, ChangeStatus, EffectLevel, EndReason, ProcessExit, Reduction, Report,
     RerunResult, RunEffect, SeedRerun, Verdict, WITHIN_LIMITS,
@@ -93,7 +93,7 @@ pub(super) fn compare_other_seed(
 
 /// Returns the index in the effects of `other` of the one that belongs to this row of the effects of `report`.
 pub(super) fn index_of_row(row: usize, report: &Report, other: &Report) -> Option<usize> {
-    other.effects.iter().position(|effect| row_of(effect, report) == Some(row))
+    other.effects.iter().position(|effect| report.row_of(effect) == Some(row))
 }
 
 /// Marks the effects of a report that a rerun without its faults has too.

@@ -1,4 +1,4 @@
-//! Converts the checker's results for the report: checks, witnesses, explained losses and coverage.
+//! Converts the checker's results for the report: checks, witnesses, harm and coverage.
 
 use broker::collections::{sort, sort_by_key};
 use checks::{Finding, Violation};
@@ -62,7 +62,7 @@ fn witness(outcome: &RunOutcome, check: &str, violation: &Violation) -> m::Witne
     let is_history = row.is_some_and(|row| row.kind == checks::CheckKind::History);
     let seen = Some(violation.event);
     m::Witness {
-        partition: violation.partition.as_ref().map(ToString::to_string),
+        partition: violation.partition.as_ref().map(state::partition_name),
         offsets: violation.offsets.map(|(first, last)| [Offset(first), Offset(last)]),
         keys_sample: records,
         steps: steps.iter().map(|step| self::step(plan, step)).collect(),
@@ -103,32 +103,24 @@ pub fn node(plan: &Plan, host: Option<HostId>) -> String {
     host.map_or(WORLD, |host| plan.host_name(host)).to_owned()
 }
 
-/// Returns the explained losses, each with the events responsible.
+/// Returns the harm, each with the events responsible.
 pub(super) fn anomalies(outcome: &RunOutcome) -> Vec<m::ReportedAnomaly> {
-    let losses = outcome.losses().into_iter().enumerate();
-    losses
-        .map(|(index, (check, loss))| {
-            reported_anomaly(outcome, (index < MAX_EXPLAINED).then_some(check), loss)
-        })
-        .collect()
+    let harms = outcome.harms.iter().enumerate();
+    harms.map(|(index, harm)| reported_anomaly(outcome, harm, index < MAX_EXPLAINED)).collect()
 }
 
 /// The maximum number of losses that are explained from the trace, which costs one pass each. Later losses
 /// list only the events that their cause names.
 const MAX_EXPLAINED: usize = 64;
 
-/// Converts an explained loss. If `check` is given, the loss is also explained from the trace.
-fn reported_anomaly(
-    outcome: &RunOutcome,
-    check: Option<&str>,
-    loss: &checks::ExplainedAnomaly,
-) -> m::ReportedAnomaly {
+/// Converts a harm. With `uses_trace`, it is also explained from the trace.
+fn reported_anomaly(outcome: &RunOutcome, loss: &checks::Harm, uses_trace: bool) -> m::ReportedAnomaly {
     let responsible_events = loss.responsible.iter().map(|cause| {
         let partition = cause.partition.as_ref().map(ToString::to_string);
         m::ResponsibleEvent::new(cause.fault.clone(), cause.event, cause.at.0, partition, &cause.description)
     });
-    let explained = if loss.has_explanation() {
-        check.and_then(|check| explanation(outcome, &ExplainQuery::of_loss(check, loss)))
+    let explained = if uses_trace && loss.has_explanation() {
+        explanation(outcome, &ExplainQuery::of_harm(loss))
     } else {
         None
     };
@@ -149,7 +141,7 @@ fn reported_anomaly(
     m::ReportedAnomaly {
         anomaly: loss.anomaly,
         cause: Some(loss.cause.kind()),
-        partition: loss.partition_label(),
+        subject: loss.subject.clone(),
         offsets: [Offset(loss.offsets.0), Offset(loss.offsets.1)],
         count: loss.records,
         reason: loss.reason.clone(),

@@ -14,7 +14,7 @@ pub(super) fn own_names(outcome: &RunOutcome) -> Option<String> {
     }
     let mut names = VecMap::new();
     let mut configs = Vec::new();
-    for (_, loss) in outcome.losses() {
+    for loss in &outcome.harms {
         let Cause::SendFailed(failure) = &loss.cause else { continue };
         configs.extend(loss.cause.exceeded_config());
         let librdkafka_name = match failure.error {

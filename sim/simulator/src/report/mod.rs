@@ -6,7 +6,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `origin.rs` | [`ScenarioSource`]: the scenario file, its overrides, and the commands that reproduce the run |
-//! | `findings.rs` | checks with their witnesses, explained losses and coverage |
+//! | `findings.rs` | checks with their witnesses, harm and coverage |
 //! | `events.rs` | phases, elections and the fingerprint |
 //! | `trace.rs` | [`TracePrinter`]: one line for each trace event |
 //! | `external.rs` | the trace lines of external clients |
@@ -31,8 +31,8 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort_by_key;
 use checks::Measurements;
+use diagnosis::effects::Limits;
 use plan::Plan;
-use reports::effects::Limits;
 use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, Verdict, WITHIN_LIMITS};
 use run::RunOutcome;
 use scenarios::catalogue::Section;
@@ -66,8 +66,8 @@ pub fn report_with_suggestions(outcome: &RunOutcome, origin: &ScenarioSource) ->
             .map(|(Bound::Duration(Micros(us)) | Bound::Count(us))| *us),
         has_max_lag: limit("max_lag").is_some(),
     };
-    report.effects = reports::effects::of(&report, limits);
-    report.figures = reports::effects::figures(&report.effects);
+    report.effects = diagnosis::effects::of(&report, limits);
+    report.figures = diagnosis::effects::figures(&report.effects);
     let suggestions = remedies::suggestions(&report, outcome, &origin.parsed);
     report.changes = suggestions.iter().map(Suggestion::untested).collect();
     (report, suggestions)
@@ -109,11 +109,7 @@ fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
         if let Some(ledger) = &results.ledger {
             report.ledger.get_or_insert_default().add(ledger, site.map(|site| site.name.as_str()));
         }
-        add_measurements(
-            &mut report,
-            results.measurements.clone(),
-            &site.map_or(String::new(), |site| format!("@{}", site.name)),
-        );
+        add_measurements(&mut report, results.measurements.clone(), site.map(|site| site.name.as_str()));
     }
     report.summarize_failovers();
     report.run.coverage = findings::coverage(outcome);
@@ -126,8 +122,9 @@ fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
     report
 }
 
-/// Adds the measurements of one cluster, with `suffix` after the names of its topics, partitions and groups.
-fn add_measurements(report: &mut Report, measured: Measurements, suffix: &str) {
+/// Adds the measurements of one cluster, with the name of a further one after those of its topics, partitions and groups.
+fn add_measurements(report: &mut Report, measured: Measurements, cluster: Option<&str>) {
+    let suffix = &cluster.map_or(String::new(), |name| format!("@{name}"));
     // Every field is named, so that a new one cannot be left out.
     let Measurements {
         mut failovers,
@@ -174,8 +171,10 @@ fn add_measurements(report: &mut Report, measured: Measurements, suffix: &str) {
     report.cluster.tiered_topics.extend(with_suffix(tiered_topics, suffix));
     report.clients.share_groups.extend(with_suffix(share_groups, suffix));
     report.clients.streams.extend(with_suffix(streams, suffix));
-    report.cluster.availability.extend(with_suffix(availability, suffix));
-    if suffix.is_empty() {
+    for (partition, availability) in availability {
+        report.cluster.availability.insert(partition.in_cluster(cluster), availability);
+    }
+    if cluster.is_none() {
         report.clients.external = external;
         report.cluster.mirroring = mirroring;
     } else {

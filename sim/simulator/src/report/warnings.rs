@@ -47,7 +47,7 @@ fn plays_part(code: &str, outcome: &RunOutcome) -> bool {
         // These are in `config.unmodelled`, and are shown below the verdict.
         "scn::unmodelled_config" => false,
         "scn::acks_all_min_isr_1" => {
-            outcome.losses().iter().any(|(_, loss)| loss.cause.kind() == CauseKind::CommittedSuffixLost)
+            outcome.harms.iter().any(|loss| loss.cause.kind() == CauseKind::CommittedSuffixLost)
         }
         "scn::min_isr_above_rf" => has_outage(outcome, WaitReason::BelowMinIsr),
         "scn::crash_shorter_than_session" | "scn::partition_shorter_than_lag" => {
@@ -100,8 +100,8 @@ fn stall_hint(outcome: &RunOutcome) -> Option<String> {
 fn dropped_connection_hint(outcome: &RunOutcome) -> Option<String> {
     let (host, at) = outcome.stats.first_dropped_connection?;
     let cause = WaitReason::IdleConnection;
-    let is_named = has_outage(outcome, cause)
-        || outcome.losses().iter().any(|(_, loss)| loss.reason.contains(cause.label()));
+    let is_named =
+        has_outage(outcome, cause) || outcome.harms.iter().any(|loss| loss.reason.contains(cause.label()));
     let name = outcome.plan.host_name(host);
     let at = reports::time::seconds(at.0);
     if is_named {

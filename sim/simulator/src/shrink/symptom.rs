@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort_by_key;
 use broker::time::Instant;
-use checks::{CHECKS, CheckKind, ExplainedAnomaly, Finding, Violation};
+use checks::{CHECKS, CheckKind, Finding, Harm, Violation};
 use diagnosis::ExplainQuery;
 use reports::model::{Anomaly, CheckResult, Verdict};
 use run::RunOutcome;
@@ -24,7 +24,7 @@ pub struct Symptom {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum SymptomKind {
     Violated(Violation),
-    Explained(ExplainedAnomaly),
+    Explained(Harm),
 }
 
 impl Symptom {
@@ -68,17 +68,15 @@ impl Symptom {
     }
 
     fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
-        let key = |loss: &ExplainedAnomaly| (loss.anomaly, loss.partition_label(), loss.reason.clone());
+        let key = |loss: &Harm| (loss.anomaly, loss.subject.clone(), loss.reason.clone());
         let mut totals = BTreeMap::new();
-        for loss in &finding.labeled {
+        for loss in &finding.harms {
             *totals.entry(key(loss)).or_default() += loss.records;
         }
         let violated =
             finding.violations.first().map(|violation| (SymptomKind::Violated(violation.clone()), 0));
-        let labeled = finding
-            .labeled
-            .iter()
-            .map(move |loss| (SymptomKind::Explained(loss.clone()), totals[&key(loss)]));
+        let labeled =
+            finding.harms.iter().map(move |loss| (SymptomKind::Explained(loss.clone()), totals[&key(loss)]));
         violated.into_iter().chain(labeled).map(|(seen, total_records)| Symptom {
             check: finding.check,
             seen,
@@ -106,16 +104,14 @@ impl Symptom {
         match &self.seen {
             SymptomKind::Violated(violation) => violation.summary.clone(),
             SymptomKind::Explained(loss) if loss.anomaly == Anomaly::Unavailable => {
-                format!("{} stays unavailable: {}", loss.partition_label(), loss.reason)
+                format!("{} stays unavailable: {}", loss.subject, loss.reason)
             }
-            SymptomKind::Explained(loss)
-                if let Some(failure) = reports::render::control_plane_failure(&loss.partition_label()) =>
-            {
+            SymptomKind::Explained(loss) if let Some(failure) = loss.subject.breakdown() => {
                 format!("{failure}: {}", loss.reason)
             }
             SymptomKind::Explained(loss) => {
                 let records = reports::render::counted(self.total_records, "record");
-                format!("{records} {} in {}: {}", loss.anomaly, loss.partition_label(), loss.reason)
+                format!("{records} {} in {}: {}", loss.anomaly, loss.subject, loss.reason)
             }
         }
     }
@@ -131,7 +127,7 @@ impl Symptom {
     fn explain_query(&self) -> ExplainQuery<'_> {
         match &self.seen {
             SymptomKind::Violated(violation) => ExplainQuery::of_violation(self.check, violation),
-            SymptomKind::Explained(loss) => ExplainQuery::of_loss(self.check, loss),
+            SymptomKind::Explained(loss) => ExplainQuery::of_harm(loss),
         }
     }
 

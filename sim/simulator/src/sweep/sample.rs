@@ -4,7 +4,6 @@ use broker::collections::VecMap;
 use plan::seed::Seed;
 use plan::{Durability, HostId, Plan};
 use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
-use reports::render::counts_records;
 use run::{RunOptions, RunOutcome, RunSetup, simulate};
 use scenarios::model::{Expect, ExpectedAlert};
 use serde::{Deserialize, Serialize};
@@ -318,13 +317,13 @@ fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
 }
 
 fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
-    let losses = report.anomalies.iter().filter(|loss| loss.anomaly == anomaly && counts_records(loss));
+    let losses = report.anomalies.iter().filter(|loss| loss.anomaly == anomaly && loss.counts_records());
     Some(losses.map(|loss| loss.count).sum())
 }
 
 /// Counts lost records of internal topics. A lost quorum has no record count, so it counts as one.
 fn internal(report: &Report, _: &RunOutcome) -> Option<u64> {
-    Some(report.anomalies.iter().filter(|loss| !counts_records(loss)).map(|loss| loss.count.max(1)).sum())
+    Some(report.anomalies.iter().filter(|loss| !loss.counts_records()).map(|loss| loss.count.max(1)).sum())
 }
 
 /// Returns the longest write unavailability. `None` with `acks=0`, where it cannot be observed, or if no

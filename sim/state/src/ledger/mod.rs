@@ -8,10 +8,12 @@
 //! |---|---|
 //! | `batches.rs` | records that were acknowledged with an offset |
 //! | `unplaced.rs` | records that were acknowledged without one |
+//! | `losses.rs` | the records that are lost at the end |
 //! | `reads.rs` | the progress of readers |
 //! | `totals.rs` | one outcome for each record, for the report |
 
 mod batches;
+mod losses;
 mod reads;
 mod totals;
 mod unplaced;
@@ -27,6 +29,7 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::RecordOutcome;
 
 pub use batches::{AckedBatch, Departure};
+pub use losses::Losses;
 pub use reads::{LedgerReader, ReaderProgress};
 pub use unplaced::{Absence, UnplacedRecords};
 
@@ -40,8 +43,8 @@ pub struct Ledger {
     sent: RangeSet,
     /// What has been observed of records, each with its time. `totals.rs` chooses among several for one record.
     entries: Vec<(RecordOutcome, Range<i64>, Instant)>,
-    /// The records that a leader has lacked, by the index of the log.
-    lost_from: BTreeMap<usize, RangeSet>,
+    /// The records that a leader has lacked or could not serve, by the index of the log.
+    lost_from: BTreeMap<usize, Vec<losses::Placed>>,
     /// The records that were found in a log. Unlike the other outcomes, that one needs no time.
     in_log: RangeSet,
     acked: BTreeMap<usize, batches::AckedBatches>,
@@ -158,8 +161,9 @@ impl Ledger {
             return None;
         }
         if outcome == RecordOutcome::Lost {
-            let ids = departure.batches.iter().flat_map(|batch| batch.ids.clone());
-            self.lost_from.entry(departure.log).or_default().extend(ids);
+            let runs = departure.batches.iter().flat_map(AckedBatch::runs);
+            let placed = runs.map(|(offset, ids)| losses::Placed { offset, ids });
+            self.lost_from.entry(departure.log).or_default().extend(placed);
         }
         Some(departure)
     }
@@ -193,7 +197,7 @@ impl Ledger {
         let missing =
             self.depart(Departure { log: index, batches, lacked_by: host, is_deleted: false }, model);
         self.final_departures.extend(missing);
-        self.enter_remaining(&acked, log, model);
+        self.enter_remaining(&acked, index, model);
     }
 }
 

@@ -105,8 +105,8 @@ fn every_explained_reason_is_kept_and_counted() {
         }
         let finding = trace.verdict("writes-succeed");
         assert_explained(&finding, CauseKind::SendFailed);
-        assert_eq!((finding.labeled.len() as u64, finding.count), (reasons, 2 * reasons));
-        for (n, loss) in finding.labeled.iter().enumerate() {
+        assert_eq!((finding.harms.len() as u64, finding.count), (reasons, 2 * reasons));
+        for (n, loss) in finding.harms.iter().enumerate() {
             assert!(loss.reason.contains(&format!("then UNKNOWN({n}) ")) && loss.records == 2, "{loss:?}");
         }
     }

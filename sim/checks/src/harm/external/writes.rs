@@ -86,7 +86,7 @@ fn anomaly(kind: AnomalyKind, affected: &Affected, problem: ExternalWriteViolati
     let producer = &affected.producer;
     let offsets = affected.offsets();
     let scope = Subject::Records(Some(producer.partition.clone())).over(producer.values(&affected.records));
-    let anomaly = ObservedAnomaly::new(kind, [scope], problem).reported_under(producer.partition.clone());
+    let anomaly = ObservedAnomaly::new(kind, [scope], problem).in_partition(&producer.partition);
     let log = affected.location.map(|(log, _)| log);
     ObservedAnomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
 }
@@ -118,7 +118,7 @@ fn of_reports(kind: AnomalyKind, index: usize, sends: &UnwrittenSends) -> Observ
         sends.seen.1,
         format!("{producer} reports the first {result} record"),
     );
-    let anomaly = ObservedAnomaly::new(kind, [Scope::of_reported_sends(topic, index)], problem);
+    let anomaly = ObservedAnomaly::new(kind, [Subject::ReportedSends.at(index as i64)], problem);
     anomaly.in_topic(topic).with_record_count(sends.count).with_evidence([first])
 }
 

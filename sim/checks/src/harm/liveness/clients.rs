@@ -9,13 +9,13 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use reports::effects::WARNING_US;
 use reports::model::Stall;
+use reports::model::WARNING_US;
 use state::{CheckerConfig, EndOfRun, Model, ModelStep, SettleEnd};
 use thiserror::Error;
 
-use crate::invariants::liveness::partitions;
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
+use crate::invariants::liveness::partitions;
 use crate::{Check, Findings, Interest, Measurements};
 
 /// The ways in which the checks of this file can be violated.

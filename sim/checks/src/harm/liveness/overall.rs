@@ -3,14 +3,15 @@
 use std::ops::Range;
 
 use broker::TRANSACTION_STATE_TOPIC;
-use broker::ids::{LogId, Offset, TopicPartition};
+use broker::ids::{LogId, Offset};
+use reports::model::HarmSubject;
 use state::ledger::LedgerReader;
-use state::{ConsumerSpec, EndOfRun, LogModel, Model};
+use state::{ConsumerSpec, EndOfRun, LogModel, Model, partition_name};
 use thiserror::Error;
 
-use crate::invariants::liveness::partitions;
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Subject};
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::invariants::liveness::partitions;
+use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
 #[derive(Debug, Error)]
@@ -99,27 +100,26 @@ fn is_hanging(log: &LogModel, first: Offset, model: &Model) -> bool {
 
 /// Reports a lost quorum, each process that failed and stays down, and each partition in use that accepts no writes.
 fn report_unavailable(model: &Model, findings: &mut Findings) {
-    let mut report = |subject: Subject, location: TopicPartition| {
-        let problem = LivenessViolation::Unavailable { subject: location.topic.to_string() };
+    let mut report = |subject: Subject, harmed: HarmSubject| {
+        let name = harmed.topic().map_or_else(|| harmed.to_string(), str::to_owned);
+        let problem = LivenessViolation::Unavailable { subject: name };
         findings.anomaly(
             ObservedAnomaly::new(AnomalyKind::Unavailable, [subject.at(Offset::MAX - 1)], problem)
-                .reported_under(location),
+                .harming(harmed),
         );
     };
     if model.lost_quorum().is_some() {
-        report(Subject::Quorum, TopicPartition::new("the metadata quorum", WHOLE_TOPIC));
+        report(Subject::Quorum, HarmSubject::Quorum);
     }
     for (host, _) in model.out_of_service().filter(|(_, state)| state.failure.is_some()) {
-        report(Subject::Client(host), TopicPartition::new(&*model.name(host), WHOLE_TOPIC));
+        report(Subject::Client(host), HarmSubject::Host(model.name(host)));
     }
     for (index, log) in partitions(model) {
         let is_used = !log.id.partition.topic.starts_with("__") || has_coordinator_in_use(index, model);
         if is_used && !model.is_writable(log) && log.leaderless.is_none() {
-            report(Subject::Log(index), log.id.partition.clone());
+            report(Subject::Log(index), HarmSubject::Partition(partition_name(&log.id.partition)));
         } else if is_used && log.resent_write.is_some() {
-            let TopicPartition { topic, partition } = &log.id.partition;
-            let name = format!("AlterPartition for partition {partition} of {topic}");
-            report(Subject::Isr(index), TopicPartition::new(name, WHOLE_TOPIC));
+            report(Subject::Isr(index), HarmSubject::IsrChanges(partition_name(&log.id.partition)));
         }
     }
 }

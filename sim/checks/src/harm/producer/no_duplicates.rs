@@ -368,7 +368,7 @@ mod tests {
     use broker::ids::{NodeId, TopicId};
     use broker::wire::{ClientError, ErrorCode};
     use plan::history::Acks;
-    use reports::model::Anomaly as Harm;
+    use reports::model::Anomaly;
     use state::NotIdempotent;
 
     use super::*;
@@ -572,8 +572,8 @@ mod tests {
             values(1..3),
         );
         let result = trace.verdict(NAME);
-        let duplicated = &result.labeled[0];
-        assert_eq!((result.outcome(), duplicated.anomaly), (Outcome::Harm, Harm::Duplicated));
+        let duplicated = &result.harms[0];
+        assert_eq!((result.outcome(), duplicated.anomaly), (Outcome::Harm, Anomaly::Duplicated));
         assert_eq!(
             (duplicated.records, duplicated.offsets, duplicated.reason.as_str()),
             (2, (3, 4), "acks=1 disables idempotence")

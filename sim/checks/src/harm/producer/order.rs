@@ -435,7 +435,7 @@ impl Check for ProducerOrder {
 
 #[cfg(test)]
 mod tests {
-    use reports::model::Anomaly as Harm;
+    use reports::model::Anomaly;
     use state::{CheckerConfig, NotIdempotent};
 
     use crate::fixture::*;
@@ -491,9 +491,9 @@ mod tests {
             let mut trace = growing(1);
             trace.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
             let result = trace.verdict(NAME);
-            let early = &result.labeled[0];
-            assert_eq!((result.outcome(), early.anomaly), (Outcome::Harm, Harm::Reordered));
-            assert_eq!((early.records, early.partition_label()), (1, "orders".to_owned()));
+            let early = &result.harms[0];
+            assert_eq!((result.outcome(), early.anomaly), (Outcome::Harm, Anomaly::Reordered));
+            assert_eq!((early.records, early.subject.to_string()), (1, "orders".to_owned()));
             let reason = "partitions were added to orders, and key k7 moved; host 5 got 1 record too early";
             assert_eq!(early.reason, reason);
             assert_eq!(early.responsible[0].fault.as_deref(), Some("grow#1"));
@@ -504,7 +504,7 @@ mod tests {
             let mut trace = growing(1);
             trace.poll(0, values(1..3)).poll(1, values(3..4)).poll(0, values(1..3));
             let result = trace.verdict(NAME);
-            assert_eq!(result.labeled[0].reason, "partitions were added to orders, and key k7 moved");
+            assert_eq!(result.harms[0].reason, "partitions were added to orders, and key k7 moved");
         }
 
         #[test]
@@ -514,7 +514,7 @@ mod tests {
                 consumer.is_verifier = true;
             }
             let result = growing_with(config, 1).verdict(NAME);
-            assert_eq!((result.outcome(), result.explained, result.labeled.len()), (Outcome::Harm, 1, 0));
+            assert_eq!((result.outcome(), result.explained, result.harms.len()), (Outcome::Harm, 1, 0));
         }
 
         #[test]
@@ -560,7 +560,7 @@ mod tests {
                 trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);
-            assert_eq!((overtaken.outcome(), overtaken.labeled[0].records), (Outcome::Harm, 2));
+            assert_eq!((overtaken.outcome(), overtaken.harms[0].records), (Outcome::Harm, 2));
             assert_eq!(outcome(&[1..3, 4..5, 3..4]).outcome(), Outcome::UnknownHarm);
             // A retry of the later record cannot put it before the earlier one.
             assert_eq!(outcome(&[1..3, 0..1]).outcome(), Outcome::UnknownHarm);

@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::invariants::log::report_absent;
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
 #[derive(Debug, Error)]
@@ -37,10 +37,10 @@ enum WriteViolation {
 #[derive(Debug, Default)]
 pub struct WritesSucceed;
 
-/// Reports records that failed with this error.
+/// Reports records that failed with this error. A record that `send()` has refused has no partition.
 fn report_failed(
     event: &TraceEvent,
-    partition: TopicPartition,
+    (topic, partition): (&str, Option<&TopicPartition>),
     error: &ClientError,
     values: &[Value],
     is_definite: bool,
@@ -60,16 +60,14 @@ fn report_failed(
     let name = model.name(host);
     let records = values.len() as u64;
     findings.count_comparison(records);
-    let problem = WriteViolation::SendsFailed {
-        host: name,
-        records,
-        topic: partition.topic.to_string(),
-        error: *error,
+    let problem = WriteViolation::SendsFailed { host: name, records, topic: topic.to_owned(), error: *error };
+    let anomaly = ObservedAnomaly::new(kind, [Subject::Response(host).whole()], problem);
+    let anomaly = match partition {
+        Some(partition) => anomaly.in_log(model.log_of(partition)).in_partition(partition),
+        None => anomaly.in_topic(topic),
     };
-    let anomaly = ObservedAnomaly::new(kind, [Subject::Response(host).whole()], problem)
-        .in_log(model.log_of(&partition));
     let anomaly = ObservedAnomaly { is_indeterminate: !is_definite, ..anomaly };
-    findings.anomaly(anomaly.reported_under(partition).with_record_count(records));
+    findings.anomaly(anomaly.with_record_count(records));
 }
 
 impl Check for WritesSucceed {
@@ -80,18 +78,18 @@ impl Check for WritesSucceed {
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Client(HistoryEvent::Failed { partition, error, values, is_definite, .. }) => {
-                report_failed(event, partition.clone(), error, values, *is_definite, model, findings);
-            }
-            EventData::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
                 report_failed(
                     event,
-                    TopicPartition::new(topic.clone(), WHOLE_TOPIC),
+                    (&partition.topic, Some(partition)),
                     error,
-                    &[*value],
-                    true,
+                    values,
+                    *is_definite,
                     model,
                     findings,
                 );
+            }
+            EventData::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
+                report_failed(event, (topic, None), error, &[*value], true, model, findings);
             }
             EventData::Client(HistoryEvent::Acked {
                 partition,
@@ -170,7 +168,7 @@ mod tests {
 
     use plan::history::{Acks, RetryLimit};
     use plan::trace::RequestPart;
-    use reports::model::Anomaly as Harm;
+    use reports::model::Anomaly;
     use state::CheckerConfig;
 
     use super::*;
@@ -247,11 +245,11 @@ mod tests {
         trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
         let result = trace.verdict(NAME);
         assert_eq!((result.outcome(), result.examined), (Outcome::Harm, 8));
-        let listed: Vec<_> = result.labeled.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
+        let listed: Vec<_> = result.harms.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
         let late = "TimeoutException (delivery.timeout.ms=5000)";
         let keyless = "INVALID_RECORD (cleanup.policy=compact, no key)";
         assert_eq!(listed, [(4, late), (2, keyless)]);
-        assert!(result.labeled.iter().all(|loss| loss.anomaly == Harm::Failed));
+        assert!(result.harms.iter().all(|loss| loss.anomaly == Anomaly::Failed));
     }
 
     #[test]
@@ -279,7 +277,7 @@ mod tests {
     fn a_timeout_below_min_insync_replicas_names_that_setting() {
         let mut trace = TraceBuilder::started(short_timeout_config());
         trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail(ClientError::Timeout, values(3..5));
-        let reason = trace.verdict(NAME).labeled[0].reason.clone();
+        let reason = trace.verdict(NAME).harms[0].reason.clone();
         assert_eq!(
             reason,
             "ISR below min.insync.replicas=2 (1 in sync, NOT_ENOUGH_REPLICAS), then TimeoutException (delivery.timeout.ms=5000)"
@@ -303,8 +301,8 @@ mod tests {
                 .crash(1, plan::trace::CrashMode::Process)
                 .add_final_records(0, None, values(in_log));
             let result = trace.verdict(NAME);
-            let loss = result.labeled.first();
-            assert_eq!(loss.map(|loss| (loss.anomaly, loss.records)), lost.map(|lost| (Harm::Lost, lost)));
+            let loss = result.harms.first();
+            assert_eq!(loss.map(|loss| (loss.anomaly, loss.records)), lost.map(|lost| (Anomaly::Lost, lost)));
         }
     }
 
@@ -319,7 +317,10 @@ mod tests {
             PRODUCER,
             HistoryEvent::Refused { topic: "orders".into(), value, error, setting, bytes: None },
         );
-        assert_eq!(trace.verdict(NAME).labeled[0].partition_label(), "orders");
+        assert_eq!(
+            trace.verdict(NAME).harms[0].subject,
+            reports::model::HarmSubject::Topic("orders".to_owned())
+        );
     }
 
     #[test]

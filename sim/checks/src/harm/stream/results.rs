@@ -347,6 +347,6 @@ fn report_malformed_input(Application { spec, records, .. }: Application<'_>, fi
         };
         let scope = Subject::Rows(QueryRule::Malformed(relation.name.as_str().into())).whole();
         let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, [scope], problem).at(None, *first..last + 1);
-        findings.anomaly(anomaly.reported_under(partition.clone()).with_record_count(count));
+        findings.anomaly(anomaly.in_partition(partition).with_record_count(count));
     }
 }

@@ -213,7 +213,7 @@ impl ExactlyOnce {
         let anomaly = ObservedAnomaly::new(AnomalyKind::Duplicate, scopes, problem)
             .since(since.unwrap_or(0))
             .at(output, at..at + 1)
-            .reported_under(from.clone());
+            .in_partition(from);
         findings.anomaly(if model.log(*log).is_forked_at(offset) {
             // The two copies may be of different records.
             ObservedAnomaly {
@@ -499,7 +499,7 @@ mod tests {
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         let result = trace.verdict(NAME);
         let (records, seen) = result.unknown_harm();
-        assert_eq!((records, result.labeled[0].offsets), (1, (5, 5)));
+        assert_eq!((records, result.harms[0].offsets), (1, (5, 5)));
         assert!(seen[0].starts_with("offset 1 of orders"), "{result:?}");
     }
 

@@ -202,7 +202,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config);
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).transaction(2, is_aborted).commit(0, 0, 0, 4);
             trace.poll(0, values(1..3 + u64::from(is_read)));
-            let labeled = trace.verdict(NAME).labeled;
+            let labeled = trace.verdict(NAME).harms;
             let records: Vec<u64> = labeled.iter().map(|loss| loss.records).collect();
             assert_eq!(records, wanted, "{is_aborted} {is_read} {is_verifier}");
         }

@@ -11,5 +11,5 @@ mod truncation;
 mod visible;
 
 pub use offsets::OffsetsConsistent;
-pub use visible::HighWatermarkVisible;
 pub use truncation::TruncationNoticed;
+pub use visible::HighWatermarkVisible;

@@ -6,12 +6,12 @@ use std::ops::Range;
 
 use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
-use plan::history::{HistoryEvent, PositionReason, Value};
-use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{EndOfRun, LogModel, Model, ModelStep, PartitionKey};
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::{EventData, TraceEvent};
+use state::{LogModel, Model, ModelStep, PartitionKey};
 use thiserror::Error;
 
-use crate::anomaly::{AnomalyKind, ObservedAnomaly, Observer, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, Observer, Subject};
 use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
@@ -277,7 +277,7 @@ impl Check for HighWatermarkVisible {
 #[cfg(test)]
 mod tests {
     use broker::ids::TopicId;
-    use broker::trace::BatchSummary;
+
     use plan::history::{HistoryEvent, PositionReason};
 
     use super::*;
@@ -338,10 +338,7 @@ mod tests {
     fn p_14_reading_uncommitted_records_is_rejected() {
         for (read, expected) in [(1..3, Outcome::Held), (1..4, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[], batch(2, 1, 0, 2))
-                .commit(0, 0, 0, 2);
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[], batch(2, 1, 0, 2)).commit(0, 0, 0, 2);
             trace.crash(0, plan::trace::CrashMode::Process).poll(0, values(read));
             assert_eq!(trace.outcome(NAME), expected);
         }
@@ -395,9 +392,7 @@ mod tests {
             trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
             let topic = "orders".to_owned();
             let topic_id = TopicId::from_u128(7);
-            trace
-                .create(&topic, topic_id, 3)
-                .client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id });
+            trace.create(&topic, topic_id, 3).client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id });
             trace.client(CONSUMER, observe_offsets(end)).client(CONSUMER, observe_offsets(3));
             assert_eq!(trace.outcome(NAME), expected, "{end}");
         }

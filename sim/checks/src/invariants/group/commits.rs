@@ -12,11 +12,12 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
+use reports::model::HarmSubject;
 use state::{Commit, GroupPartition, LogModel, Model, ModelStep};
 use thiserror::Error;
 
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest};
 
 /// The ways in which the checks of this file can be violated.
 #[derive(Debug, Error)]
@@ -113,10 +114,9 @@ fn check_fetched(
             Scope::of_commit(key, commit.event).into_iter().chain([Subject::Response(client).whole()]);
         report(kind, scopes.collect(), problem)
     };
-    let reported_partition = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
     findings.anomaly(ObservedAnomaly {
         offsets: Some(offset.unwrap_or(0)..last.offset),
-        ..anomaly(last).reported_under(reported_partition)
+        ..anomaly(last).harming(HarmSubject::Group(group.to_string()))
     });
     // A loss of the newest commits does not explain that older ones are missing too.
     if let Some(oldest) = missing.next() {

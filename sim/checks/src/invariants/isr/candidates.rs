@@ -532,8 +532,8 @@ mod tests {
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
             let result = trace.verdict("leader-complete");
             assert_eq!(result.outcome(), Outcome::Harm);
-            assert_eq!((result.labeled[0].records, result.labeled[0].offsets), (3, (0, 2)));
-            let causes = &result.labeled[0].responsible;
+            assert_eq!((result.harms[0].records, result.harms[0].offsets), (3, (0, 2)));
+            let causes = &result.harms[0].responsible;
             assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
             assert!(causes[1].description.contains("unclean election"));
         }
@@ -601,7 +601,7 @@ mod tests {
             let result = last_leader_loses(down, true);
             assert_eq!(result.outcome(), Outcome::Harm);
             let causes: Vec<_> =
-                result.labeled[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
+                result.harms[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
             assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
             assert_eq!(
                 last_leader_loses(down, false).outcome(),
@@ -698,7 +698,7 @@ mod tests {
             ] {
                 let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
                 let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
-                let labeled = &result.labeled[0];
+                let labeled = &result.harms[0];
                 assert_eq!(labeled.reason, reason);
             }
         }
@@ -715,7 +715,7 @@ mod tests {
             trace.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
             trace.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
             let result = trace.verdict("leader-complete");
-            let labeled = &result.labeled[0];
+            let labeled = &result.harms[0];
             assert_eq!(labeled.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
             let crate::Cause::CommittedSuffixLost(reason) = labeled.cause else { panic!("{labeled:?}") };
             assert_eq!(

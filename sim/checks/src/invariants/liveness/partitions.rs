@@ -484,7 +484,7 @@ mod tests {
             trace.wait(10).commit_setting("min.insync.replicas", None);
             trace.at_same_time().register_partition(|state| state.elr = vec![]);
             let result = trace.verdict_after(60_000, NAME);
-            assert_eq!((result.outcome(), result.labeled[0].records), (Outcome::Harm, 2));
+            assert_eq!((result.outcome(), result.harms[0].records), (Outcome::Harm, 2));
         }
 
         #[test]

@@ -134,8 +134,12 @@ pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Fi
                     ContributingEvent::at(event, at, format!("records for {partition} are {how}"))
                 });
                 let problem = AckViolation::Absent { partition, count, acks, at };
-                let anomaly =
-                    ObservedAnomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], problem);
+                let anomaly = ObservedAnomaly::new(
+                    AnomalyKind::Lost,
+                    [Subject::Records(None).over(ids.clone())],
+                    problem,
+                )
+                .with_ids([ids]);
                 findings.anomaly(
                     anomaly.in_log(log).since(event).with_record_count(count).with_evidence([first.clone()]),
                 );
@@ -167,7 +171,10 @@ fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> Ob
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let problem = AckViolation::Deleted { records, partition: partition.clone() };
-    ObservedAnomaly::of_offsets(kind, Subject::Log, log, from..to, problem).with_record_count(records)
+    let ids = batches.iter().flat_map(|batch| batch.ids.clone());
+    ObservedAnomaly::of_offsets(kind, Subject::Log, log, from..to, problem)
+        .with_record_count(records)
+        .with_ids(ids)
 }
 
 /// Returns the anomaly for batches that the leader on `host` does not have.
@@ -210,10 +217,11 @@ fn missing(
     };
     let anomaly =
         ObservedAnomaly::new(AnomalyKind::Lost, scopes, problem).at(log, from..to).with_record_count(records);
+    let ids = lost.iter().flat_map(|batch| batch.ids.clone());
     let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
     ObservedAnomaly {
         is_harm: !is_acks_all,
-        ..anomaly.since(acked).seen_by(producer).with_evidence([evidence])
+        ..anomaly.with_ids(ids).since(acked).seen_by(producer).with_evidence([evidence])
     }
 }
 
@@ -374,7 +382,7 @@ mod tests {
             trace.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
             let result = trace.verdict(NAME);
             assert_eq!(result.outcome(), Outcome::Harm);
-            assert_eq!(result.labeled.iter().map(|loss| loss.records).sum::<u64>(), 2);
+            assert_eq!(result.harms.iter().map(|loss| loss.records).sum::<u64>(), 2);
         }
 
         #[test]
@@ -449,7 +457,7 @@ mod tests {
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             let result = trace.verdict(NAME);
-            assert_eq!((result.outcome(), result.labeled[0].records), (Outcome::Harm, 2));
+            assert_eq!((result.outcome(), result.harms[0].records), (Outcome::Harm, 2));
             config.producers[0].acks = Acks::None;
             assert_eq!(TraceBuilder::started(config).outcome(NAME), Outcome::NotApplicable);
         }

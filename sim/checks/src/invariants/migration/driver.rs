@@ -1,7 +1,7 @@
 //! `migration-driver-works`: the migration driver fails only as Kafka's does, and otherwise keeps writing.
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, LogId};
+use broker::ids::LeaderEpoch;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::zookeeper_client::ZooKeeperEvent;
@@ -9,6 +9,7 @@ use broker::zookeeper_controller::migration::{DriverState, Failure, MigrationEve
 use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
+use reports::model::HarmSubject;
 use state::cluster::MigrationBreakdown;
 use state::{Model, ModelStep};
 use thiserror::Error;
@@ -142,7 +143,7 @@ impl Check for DriverWorks {
             let lost =
                 ObservedAnomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], problem).at(None, 0..0);
             findings.count_comparison(1);
-            return findings.anomaly(lost.reported_under(LogId::metadata().partition).with_record_count(1));
+            return findings.anomaly(lost.harming(HarmSubject::Migration).with_record_count(1));
         }
         if let Some(write) = self.writes.first_report(event) {
             self.on_write(write);

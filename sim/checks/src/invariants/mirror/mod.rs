@@ -16,7 +16,6 @@ mod tests;
 
 use std::ops::Range;
 
-use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use state::sites::{Flow, FlowPartition, Pass};
 
@@ -27,7 +26,7 @@ pub use tasks::SourceTasks;
 use state::sites::{CopiedPartition, SiteModel};
 use state::{ContributingEvent, EndOfRun, Model};
 
-use crate::anomaly::{AnomalyKind, ObservedAnomaly, RecordCount, Subject};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly};
 use crate::{Check, Findings, Interest, Problem};
 
 /// A property of several clusters.
@@ -47,7 +46,6 @@ impl<C: SiteCheck> Check for C {
         }
     }
 }
-
 
 /// Returns an anomaly of a flow at this time, which no cause can explain. `problem` follows the flow's name.
 fn violation(sites: &SiteModel, flow: &Flow, at: Instant, problem: impl Into<Problem>) -> ObservedAnomaly {

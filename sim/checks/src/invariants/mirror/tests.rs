@@ -18,7 +18,7 @@ fn a_stalled_write_explains_only_the_records_that_are_lost_behind_it() {
     let finding = |first, seconds| {
         Trace::new().copy(first..4).read(4..6).wait(seconds).lose_source().finding("mirror-copies-all")
     };
-    let is_named = |seconds| finding(0, seconds).labeled[0].reason.contains("the target did not accept");
+    let is_named = |seconds| finding(0, seconds).harms[0].reason.contains("the target did not accept");
     assert_eq!([is_named(1), is_named(10)], [false, true]);
     assert_eq!([0, 1].map(|first| finding(first, 10).outcome()), [Harm, UnknownHarm]);
 }

@@ -1,19 +1,15 @@
 //! `share-reads-committed`: a share group gets only committed records.
 
-use std::ops::Range;
-
-use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::share::ShareChange;
 use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
-use state::ranges::{RangeMap, RangeSet};
-use state::{EndOfRun, Model, ModelStep, ShareKey, SharePartition};
+use state::{EndOfRun, Model, ModelStep};
 use thiserror::Error;
 
 use super::Changed;
-use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Scope, Subject};
-use crate::{Check, Findings, Interest, Problem};
+use crate::anomaly::{AnomalyKind, ObservedAnomaly, ReaderClass, Subject};
+use crate::{Check, Findings, Interest};
 
 /// The ways in which the check of this file can be violated.
 #[derive(Debug, Error)]

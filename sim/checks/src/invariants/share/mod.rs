@@ -10,8 +10,8 @@
 //! | `dead_letters.rs` | `share-dead-letters` |
 //! | `committed.rs` | `share-reads-committed` |
 
-mod dead_letters;
 mod committed;
+mod dead_letters;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod locks;
@@ -29,8 +29,8 @@ use broker::trace::Observation;
 use plan::trace::{EventData, TraceEvent};
 use plan::{HostId, PlannedShareGroup};
 
-pub use dead_letters::DeadLetters;
 pub use committed::ReadsCommitted;
+pub use dead_letters::DeadLetters;
 pub use locks::{DeliveryCounts, OneHolder};
 pub use members::MembersAgree;
 pub use progress::{AcknowledgedOnce, StartOffset};

@@ -10,7 +10,6 @@ mod sessions;
 #[cfg(test)]
 mod tests;
 
-use broker::ids::LogId;
 use broker::trace::Observation;
 use broker::zookeeper_client::ZooKeeperEvent;
 use plan::HostId;
@@ -18,6 +17,7 @@ use plan::trace::{EventData, TraceEvent};
 
 pub(crate) use self::broadcast::{CommitDurable, CommitOnQuorum, ElectionSafety, HistoriesAgree};
 pub(crate) use self::sessions::{EphemeralsLegal, ExpiryLegal};
+use reports::model::HarmSubject;
 use state::{Model, ModelStep};
 
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
@@ -73,9 +73,7 @@ impl<P: Property> Check for EnsembleCheck<P> {
             Some(Comparison::Lost(problem)) => {
                 let lost =
                     ObservedAnomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], by_server(problem));
-                findings.anomaly(
-                    lost.at(None, 0..0).reported_under(LogId::metadata().partition).with_record_count(1),
-                );
+                findings.anomaly(lost.at(None, 0..0).harming(HarmSubject::Znodes).with_record_count(1));
             }
         }
         findings.count_comparison(1);

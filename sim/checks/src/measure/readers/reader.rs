@@ -68,7 +68,7 @@ impl Stalled {
     pub fn reported(&self, is_resolved: bool, model: &Model) -> Stall {
         Stall {
             kind: self.kind,
-            partition: model.log(self.log).id.partition.to_string(),
+            partition: state::partition_name(&model.log(self.log).id.partition),
             other_partitions: 0,
             recurrences: 0,
             offset: reports::model::Offset(self.wait.offset),

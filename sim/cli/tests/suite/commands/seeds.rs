@@ -232,7 +232,9 @@ fn unread_records_are_worse_than_reordered_ones_and_the_hint_accepts_the_harm_of
     let mut runs = Vec::new();
     for (seed, anomaly, size) in [(1, Anomaly::Reordered, 50), (2, Anomaly::Unread, 5)] {
         let effect = RunEffect { kind: EffectKind::Anomaly(anomaly), size, ..lost.effects[0].clone() };
-        runs.push(seed_run(with_seed(Report { effects: vec![effect], ..lost.clone() }, seed)));
+        let mut figures = lost.figures.clone();
+        figures.records.insert(effect.kind.name(), size);
+        runs.push(seed_run(with_seed(Report { effects: vec![effect], figures, ..lost.clone() }, seed)));
     }
     let parts = ["worst seed 2", "5 records unread on 1 of them", "\"reordered\"]", "only 2 seeds fitted"];
     let verbose = render::run(&worst_report(&runs), &Style { has_details: true, ..Style::default() });

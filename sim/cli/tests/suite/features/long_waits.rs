@@ -36,7 +36,8 @@ fn missing_outages(run: &RunOutcome) -> Vec<String> {
             HistoryEvent::Sent { values, .. } => sent.extend(values.iter().map(|value| (value, at))),
             HistoryEvent::Acked { partition, values, acks: Acks::All, .. } => {
                 let from = acked.insert(partition, at).unwrap_or(0).max(sent[&values[0]]);
-                let reported = run.check_results.measurements.availability.get(&partition.to_string());
+                let reported =
+                    run.check_results.measurements.availability.get(&state::partition_name(partition));
                 let windows = reported.into_iter().flat_map(|availability| &availability.windows);
                 let covered: u64 =
                     windows.map(|window| window.to_us.min(at).saturating_sub(window.from_us.max(from))).sum();
@@ -84,7 +85,8 @@ fn false_stalls(run: &RunOutcome) -> Vec<String> {
                     HistoryEvent::RecordProcessed { partition, offset } => (partition, offset + 1),
                     _ => return false,
                 };
-                let is_new = end > highest && partition.to_string() == stall.partition && is_member(*name);
+                let is_new =
+                    end > highest && state::partition_name(partition) == stall.partition && is_member(*name);
                 if is_new {
                     highest = end;
                 }

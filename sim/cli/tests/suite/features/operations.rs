@@ -24,9 +24,9 @@ fn run(lines: &[&str]) -> Report {
     run_text(&format!("{BASE}{}", lines.join("\n")))
 }
 
-fn unavailable(report: &Report) -> Vec<&str> {
+fn unavailable(report: &Report) -> Vec<String> {
     let all = report.anomalies.iter().filter(|loss| loss.anomaly == Anomaly::Unavailable);
-    all.map(|loss| loss.partition.as_str()).collect()
+    all.map(|loss| loss.subject.to_string()).collect()
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! A remedy that is applied to the text of its scenario gives the figure that was printed.
 
-use reports::effects::Measurements;
+use diagnosis::effects::Measurements;
 use reports::model::{ChangeStatus, Edit};
 use scenarios::draft::Draft;
 use scenarios::shipped;

@@ -37,8 +37,8 @@ fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<St
 fn results(plan: &Plan, stage: &RunSetup<'_>) -> (Verdict, BTreeMap<String, u64>) {
     let outcome = simulate(plan, stage, RunOptions::default());
     let mut records = BTreeMap::new();
-    for (_, loss) in outcome.losses() {
-        *records.entry(format!("{} in {}", loss.anomaly, loss.partition)).or_default() += loss.records;
+    for loss in &outcome.harms {
+        *records.entry(format!("{} in {}", loss.anomaly, loss.subject)).or_default() += loss.records;
     }
     (outcome.conclusion.verdict, records)
 }

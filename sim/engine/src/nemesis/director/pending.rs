@@ -90,7 +90,7 @@ impl Director {
             PendingKind::SessionExpiry => self
                 .timers
                 .stopped_at(item.client)
-                .is_some_and(|stopped| item.due.0 > stopped.0 + reports::effects::WARNING_US),
+                .is_some_and(|stopped| item.due.0 > stopped.0 + reports::model::WARNING_US),
             _ => false,
         }
     }

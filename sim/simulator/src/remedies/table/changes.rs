@@ -29,7 +29,7 @@ impl<'a> Table<'a> {
             .cluster
             .availability
             .keys()
-            .any(|partition| partition.starts_with(TRANSACTION_STATE_TOPIC))
+            .any(|partition| partition.topic() == TRANSACTION_STATE_TOPIC)
         {
             all.extend(self.more_replicas(Some(TRANSACTION_STATE_TOPIC)));
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use plan::history::Value;
@@ -138,9 +139,10 @@ impl SiteModel {
         all
     }
 
-    /// Returns the ids of the records that a cluster had when its site was lost, and that no other site has.
-    pub fn lost_with_site(&self, cluster: usize) -> RangeSet {
-        let mut lost = RangeSet::default();
+    /// Returns the ids of the records that a cluster had when its site was lost, and that no other site has, by the
+    /// index of their log.
+    pub fn lost_with_site(&self, cluster: usize) -> VecMap<usize, RangeSet> {
+        let mut lost = VecMap::<usize, RangeSet>::new();
         if !self.is_lost(cluster) {
             return lost;
         }
@@ -149,7 +151,7 @@ impl SiteModel {
             self.copied.iter().filter(|copied| copied.cluster == cluster && copied.flow.is_none());
         for record in originals.flat_map(|copied| &copied.records) {
             if record.is_durable && !survivors.contains(&record.value()) {
-                lost.insert(record.id as i64);
+                lost.entry(record.log.index).or_default().insert(record.id as i64);
             }
         }
         lost

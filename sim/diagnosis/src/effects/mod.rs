@@ -1,26 +1,29 @@
 //! Derives the effects of a run from the measurements in its report, and ranks them.
 //!
-//! `sources.rs` converts each kind of measurement, and `periods.rs` finds the times of an effect.
+//! | file | contents |
+//! |---|---|
+//! | `harm.rs` | the effect of each harm |
+//! | `sources.rs` | the effects of the other measurements |
+//! | `operations.rs` | the reasons for exits, refused members and re-created topics |
+//! | `periods.rs` | the times of an effect |
 
+mod harm;
+mod operations;
 mod periods;
 mod sources;
 
 use std::cmp::Reverse;
 
-use crate::model::{
-    Anomaly, EffectKind, EffectLevel, EffectSubject, EffectUnit, Figures, Report, ReportedAnomaly, RunEffect,
-    WaitReason,
+use reports::model::{
+    Anomaly, EffectKind, EffectLevel, EffectSubject, EffectUnit, Figures, Report, RunEffect, WARNING_US,
+    WaitReason, rank,
 };
+use reports::render::effects::describe;
 
 pub use periods::periods_of;
-use sources::of_anomaly;
 
-/// The length of a stall, an outage or a backlog above which it is a warning, unless the scenario sets a limit.
-pub const WARNING_US: u64 = 60_000_000;
 /// The shortest wait that gets advice: about a failover with Kafka's defaults.
 const NOTABLE_US: u64 = 10_000_000;
-/// The shortest wait that is reported. Every producer waits briefly for its first metadata.
-pub(crate) const MIN_REPORTED_US: u64 = 1_000_000;
 /// The fewest subjects that share a row.
 const SEVERAL: usize = 3;
 /// The fewest redeliveries that get advice. A few follow any failure of a member.
@@ -140,32 +143,6 @@ fn add_part(effect: &mut RunEffect, part: RunEffect) {
     }
 }
 
-/// Returns the entries of `anomalies` that an effect adds up, with their indexes.
-pub fn anomalies_of<'a>(
-    effect: &RunEffect,
-    report: &'a Report,
-) -> impl Iterator<Item = (usize, &'a ReportedAnomaly)> {
-    let all = report.anomalies.iter().enumerate();
-    all.filter(|(_, loss)| {
-        let mut part = of_anomaly(loss, report);
-        // The ledger decides among these kinds.
-        if is_kind_of_loss(part.kind) && is_kind_of_loss(effect.kind) {
-            part.kind = effect.kind;
-        }
-        part.is_same(effect)
-    })
-}
-
-fn is_kind_of_loss(kind: EffectKind) -> bool {
-    matches!(kind, EffectKind::Anomaly(Anomaly::Lost) | EffectKind::NotMirrored | EffectKind::Missing)
-}
-
-/// Returns the index of the effect of a report to which an effect of another seed belongs.
-pub fn row_of(effect: &RunEffect, report: &Report) -> Option<usize> {
-    let exact = report.effects.iter().position(|row| row.is_like(effect) && row.wait == effect.wait);
-    exact.or_else(|| report.effects.iter().position(|row| row.is_like(effect)))
-}
-
 /// All measurements of a run, whether or not they have a row.
 pub struct Measurements(Vec<RunEffect>);
 
@@ -207,78 +184,6 @@ pub fn figures(effects: &[RunEffect]) -> Figures {
     figures
 }
 
-/// Returns the worst harm of a run, together with the harm of its kind that has other subjects or reasons.
-pub fn worst_harm(report: &Report) -> Option<RunEffect> {
-    let index = report.effects.iter().position(|effect| effect.kind.is_harm())?;
-    Some(total(&report.effects[index], &report.effects[index + 1..]))
-}
-
-/// Returns an effect together with the lesser ones of its kind. For an anomaly that is the count of all subjects and
-/// reasons. For the time of several subjects, it is the range of all subjects.
-pub(crate) fn total(worst: &RunEffect, lesser: &[RunEffect]) -> RunEffect {
-    let is_count =
-        worst.kind.anomaly().is_some() && matches!(worst.unit, EffectUnit::Records | EffectUnit::Partitions);
-    if !is_count && worst.smallest.is_none() {
-        return worst.clone();
-    }
-    let mut sum = worst.clone();
-    let mut subjects = worst.subject.members().to_vec();
-    for other in lesser.iter().filter(|other| are_counted_together(other, worst)) {
-        if other.subject.noun() != worst.subject.noun() {
-            continue;
-        }
-        sum.size = sum.unit.combine(sum.size, other.size);
-        sum.smallest = sum.smallest.map(|_| 0);
-        sum.wait = sum.wait.filter(|wait| other.wait == Some(*wait));
-        sum.cause = sum.cause.filter(|cause| other.cause == Some(*cause));
-        sum.occurs_without_faults &= other.occurs_without_faults;
-        for member in other.subject.members() {
-            if !subjects.contains(member) {
-                subjects.push(member.clone());
-            }
-        }
-    }
-    if subjects.len() > 1 {
-        sum.subject = EffectSubject::Several(subjects);
-    }
-    RunEffect { description: describe(&sum), ..sum }
-}
-
-/// Returns whether two effects belong to one total.
-pub(crate) fn are_counted_together(first: &RunEffect, second: &RunEffect) -> bool {
-    (first.kind, first.unit) == (second.kind, second.unit)
-}
-
-/// Describes an effect with its size.
-fn describe(effect: &RunEffect) -> String {
-    describe_size(effect, &[effect.size])
-}
-
-/// Describes an effect with the range of its sizes on several seeds. A description in the words of its source stays.
-pub(crate) fn describe_range(effect: &RunEffect, sizes: &[u64]) -> String {
-    if effect.description != describe(effect) {
-        return effect.description.clone();
-    }
-    describe_size(effect, sizes)
-}
-
-fn describe_size(effect: &RunEffect, sizes: &[u64]) -> String {
-    let size = effect.unit.format_range(&[sizes, effect.smallest.as_slice()].concat());
-    let label = effect.kind.label();
-    match (effect.kind, effect.unit) {
-        (EffectKind::Anomaly(Anomaly::Unavailable), _) => format!("{size} left {label}"),
-        (EffectKind::Behind, _) if effect.is_permanent => format!("fell {size} {label}, growing"),
-        (EffectKind::Behind, _) => format!("fell {size} {label}"),
-        (_, EffectUnit::Times) => format!("{label} {size}"),
-        (_, EffectUnit::Microseconds) if effect.is_permanent => {
-            let state = if effect.wait == Some(WaitReason::Throttled) { "ongoing" } else { "stuck" };
-            format!("{label} for {size}, {state}")
-        }
-        (_, EffectUnit::Microseconds) => format!("{label} for {size}"),
-        _ => format!("{size} {label}"),
-    }
-}
-
 fn level(effect: &RunEffect, report: &Report, limits: Limits) -> EffectLevel {
     use EffectKind::{Behind, DeadLettered, Delay, FailedCommits, HeldInWindows, Notice, Redelivered};
     if let Some(anomaly) = effect.kind.anomaly() {
@@ -309,44 +214,6 @@ fn level(effect: &RunEffect, report: &Report, limits: Limits) -> EffectLevel {
             let is_temporary = !effect.is_permanent && effect.unit == EffectUnit::Microseconds;
             let is_brief = is_temporary && effect.size <= limits.max_unavailable_us.unwrap_or(WARNING_US);
             if !is_shut_down && !is_brief { EffectLevel::Warning } else { notable_from(NOTABLE_US) }
-        }
-    }
-}
-
-/// Returns a key by which a worse effect comes first.
-pub fn rank(effect: &RunEffect) -> impl Ord + use<> {
-    let (class, anomaly) = match effect.kind {
-        EffectKind::Anomaly(anomaly) if effect.subject == EffectSubject::Deployment => (0, Some(anomaly)),
-        EffectKind::Anomaly(anomaly) if effect.unit == EffectUnit::InternalRecords => (3, Some(anomaly)),
-        EffectKind::Missing => (2, None),
-        kind if kind.anomaly() == Some(Anomaly::Lost) => (1, None),
-        EffectKind::Anomaly(Anomaly::Unread | Anomaly::Unavailable)
-        | EffectKind::Unsent
-        | EffectKind::ExpiredEarly => (2, None),
-        kind if kind.anomaly().is_some() => (2, kind.anomaly()),
-        // It can fill the disks, and so explains the exits and outages that follow it.
-        EffectKind::NoUploads if effect.level == EffectLevel::Warning => (3, None),
-        _ => (class_without_anomaly(effect), None),
-    };
-    (effect.level, class, anomaly, effect.unit, Reverse((effect.is_permanent, effect.size)))
-}
-
-/// Returns the class in [`rank`] of an effect that does no harm to records.
-fn class_without_anomaly(effect: &RunEffect) -> i32 {
-    if effect.wait == Some(WaitReason::ShutDown) {
-        return 9;
-    }
-    match effect.kind {
-        EffectKind::Redelivered | EffectKind::FailedCommits => 8,
-        EffectKind::NoCommits | EffectKind::Delay(_) if !effect.is_permanent => 7,
-        EffectKind::Notice(kind) if !kind.is_harmful() => 6,
-        EffectKind::NotChecked => 6,
-        _ => {
-            if effect.unit == EffectUnit::Microseconds {
-                5
-            } else {
-                4
-            }
         }
     }
 }

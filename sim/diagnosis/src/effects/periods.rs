@@ -2,9 +2,10 @@
 
 use std::cmp::Reverse;
 
-use super::sources::{of_stall, of_window, topic_of};
-use super::{NOTABLE_US, anomalies_of};
-use crate::model::{Anomaly, EffectKind, EffectSubject, Period, Report, RunEffect};
+use reports::model::{Anomaly, EffectKind, EffectSubject, PartitionName, Period, Report, RunEffect};
+
+use super::NOTABLE_US;
+use super::sources::{of_stall, of_window};
 
 /// Returns the periods of an effect, the longest first, without further ones that are part of any failover. An event
 /// such as a loss has a period of no length. The result is empty if the report has no times for the effect.
@@ -25,8 +26,8 @@ pub fn periods_of(effect: &RunEffect, report: &Report) -> Vec<Period> {
     periods
 }
 
-fn is_about(effect: &RunEffect, partition: &str) -> bool {
-    effect.subject.overlaps(&EffectSubject::Topic(topic_of(partition)))
+fn is_about(effect: &RunEffect, partition: &PartitionName) -> bool {
+    effect.subject.overlaps(&EffectSubject::Topic(partition.qualified_topic()))
 }
 
 /// Returns the write outages that an effect consists of, or in which its sends may have failed.
@@ -73,7 +74,7 @@ fn stalls(effect: &RunEffect, report: &Report) -> Vec<Period> {
 /// An anomaly occurs at the last event that is responsible for it. What is left unavailable stays so until the end.
 fn anomalies(effect: &RunEffect, report: &Report) -> Vec<Period> {
     let mut periods = Vec::new();
-    for (_, anomaly) in anomalies_of(effect, report) {
+    for (_, anomaly) in report.anomalies_of(effect) {
         if let Some(from_us) = anomaly.responsible.iter().map(|event| event.t_us).max() {
             let to_us =
                 if anomaly.anomaly == Anomaly::Unavailable { report.run.time.end_us } else { from_us };

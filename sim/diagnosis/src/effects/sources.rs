@@ -1,26 +1,23 @@
 //! Converts each kind of measurement to parts of effects. A part without a description gets one from its total.
 
-use super::{MIN_REPORTED_US, NOTABLE_US, is_kind_of_loss};
-use crate::model::EffectKind::{self, Behind, Exit, NoProgress, Redelivered};
-use crate::model::EffectSubject::{self, Deployment, Host};
-use crate::model::EffectUnit::{self, Microseconds, Records, Times};
-use crate::model::{
-    Anomaly, ApplicationResult, ApplicationStallKind, Availability, CauseKind, Check, CheckLevel,
-    CheckResult, Comparison, DropKind, EffectLevel, Group, Ledger, Mirroring, RecreatedTopic, Report,
-    ReportedAnomaly, RunEffect, ShareGroup, Stall, StallKind, WaitReason, Window,
+use reports::model::EffectKind::{self, Behind, Exit, NoProgress, Redelivered};
+use reports::model::EffectSubject::{self, Deployment, Host};
+use reports::model::EffectUnit::{self, Microseconds, Records, Times};
+use reports::model::{
+    ApplicationResult, ApplicationStallKind, Availability, CauseKind, Check, CheckLevel, CheckResult,
+    Comparison, DropKind, EffectLevel, Group, MIN_REPORTED_US, Mirroring, PartitionName, RecreatedTopic,
+    Report, RunEffect, ShareGroup, Stall, StallKind, WaitReason, Window,
 };
-use crate::render::verdict::is_internal;
-use crate::render::{
-    application, control_plane_failure, counted, counts_records, mirroring, operations, tiered,
-};
-use crate::time::rounded_seconds;
+use reports::render::{application, counted, mirroring, tiered};
+use reports::time::rounded_seconds;
+
+use super::{NOTABLE_US, harm, operations};
 
 /// A latency far above that of a healthy cluster.
 const HIGH_LATENCY_US: u64 = 100_000;
-/// The partition of the KRaft metadata log.
-const METADATA: &str = "__cluster_metadata/0";
 
-fn part(subject: &EffectSubject, kind: EffectKind, size: u64, unit: EffectUnit) -> RunEffect {
+/// Returns a part of an effect, without a reason.
+pub(super) fn part(subject: &EffectSubject, kind: EffectKind, size: u64, unit: EffectUnit) -> RunEffect {
     RunEffect {
         subject: subject.clone(),
         kind,
@@ -39,7 +36,17 @@ fn part(subject: &EffectSubject, kind: EffectKind, size: u64, unit: EffectUnit) 
     }
 }
 
-impl RunEffect {
+/// Completes a [`part`].
+pub(super) trait Part {
+    /// Sets its reason, unless that is empty.
+    fn because(self, reason: impl Into<Option<String>>) -> RunEffect;
+    /// Sets what the clients waited for, with the text for it.
+    fn waiting(self, wait: Option<WaitReason>, reason: &Option<String>) -> RunEffect;
+    /// Sets a description that does not follow from its size.
+    fn described(self, description: impl Into<String>) -> RunEffect;
+}
+
+impl Part for RunEffect {
     fn because(self, reason: impl Into<Option<String>>) -> RunEffect {
         RunEffect { reason: reason.into().filter(|reason| !reason.is_empty()), ..self }
     }
@@ -53,19 +60,9 @@ impl RunEffect {
     }
 }
 
-/// Removes the index from `topic/index` or `topic/index@cluster`.
-pub(super) fn topic_of(partition: &str) -> String {
-    let (topic, rest) = partition.split_once('/').unwrap_or((partition, ""));
-    format!("{topic}{}", rest.trim_start_matches(|c: char| c.is_ascii_digit()))
-}
-
 /// Returns the parts of all effects.
 pub(super) fn all(report: &Report) -> Vec<RunEffect> {
-    let mut parts: Vec<RunEffect> = report.anomalies.iter().map(|loss| of_anomaly(loss, report)).collect();
-    // The ledger does not have the records of external clients.
-    if let Some(ledger) = report.ledger.as_ref().filter(|_| report.clients.external.clients.is_empty()) {
-        parts = with_losses_of(ledger, parts);
-    }
+    let mut parts = harm::all(report);
     add_topics(report, &mut parts);
     add_operations(report, &mut parts);
     add_streams(report, &mut parts);
@@ -98,54 +95,6 @@ pub(super) fn all(report: &Report) -> Vec<RunEffect> {
     parts
 }
 
-/// Makes the lost records of each topic those of the ledger, which has looked for them at the end of the run.
-///
-/// A check reports a loss when a leader lacks records. They may come back with another leader or through a retry, or still
-/// be on the source of a flow. A loss that has violated an invariant is in no anomaly.
-fn with_losses_of(ledger: &Ledger, mut anomalies: Vec<RunEffect>) -> Vec<RunEffect> {
-    const LOST: EffectKind = EffectKind::Anomaly(Anomaly::Lost);
-    let mut unassigned = ledger.lost_by_topic.clone();
-    let mut parts = Vec::new();
-    // Records that an earlier leader has lacked are the likeliest to have come back.
-    anomalies.reverse();
-    anomalies.sort_by_key(|anomaly| anomaly.kind != LOST);
-    for anomaly in anomalies {
-        let is_loss = is_kind_of_loss(anomaly.kind) && anomaly.unit == Records;
-        let (EffectSubject::Topic(topic), true) = (&anomaly.subject, is_loss && anomaly.size > 0) else {
-            parts.push(anomaly);
-            continue;
-        };
-        let remaining = unassigned.entry(topic.clone()).or_default();
-        let lost = anomaly.size.min(*remaining);
-        *remaining -= lost;
-        if lost > 0 {
-            parts.push(RunEffect { kind: LOST, size: lost, ..anomaly.clone() });
-        }
-        if lost < anomaly.size {
-            parts.push(still_stored(RunEffect { size: anomaly.size - lost, ..anomaly }));
-        }
-    }
-    parts.reverse();
-    for (topic, count) in unassigned.into_iter().filter(|(_, count)| *count > 0) {
-        let reason = "no behaviour of Kafka explains it".to_owned();
-        parts.push(part(&EffectSubject::Topic(topic), LOST, count, Records).because(reason));
-    }
-    parts
-}
-
-/// Returns what a reported loss is if its records still exist.
-fn still_stored(loss: RunEffect) -> RunEffect {
-    let reason = loss.reason.clone().unwrap_or_default();
-    if loss.kind == EffectKind::NotMirrored {
-        loss
-    } else if loss.cause == Some(CauseKind::NotMirrored) {
-        RunEffect { kind: EffectKind::NotMirrored, ..loss }
-            .because(format!("they are only on the source: {reason}"))
-    } else {
-        RunEffect { kind: EffectKind::Missing, ..loss }.because(format!("{reason}; a copy exists at the end"))
-    }
-}
-
 /// Returns every read outage and backlog, also those that [`all`] omits because another effect accounts for them.
 pub(super) fn implied(report: &Report) -> Vec<RunEffect> {
     let mut parts = Vec::new();
@@ -166,8 +115,8 @@ pub(super) fn implied(report: &Report) -> Vec<RunEffect> {
     parts
 }
 
-fn of_read_outage(partition: &str, availability: &Availability) -> RunEffect {
-    let topic = EffectSubject::Topic(topic_of(partition));
+fn of_read_outage(partition: &PartitionName, availability: &Availability) -> RunEffect {
+    let topic = EffectSubject::Topic(partition.qualified_topic());
     RunEffect {
         is_permanent: availability.is_unreadable_at_end,
         ..part(&topic, EffectKind::NoReads, availability.unreadable_us, Microseconds)
@@ -175,46 +124,10 @@ fn of_read_outage(partition: &str, availability: &Availability) -> RunEffect {
     }
 }
 
-/// Returns the part of an effect that one entry of `anomalies` is.
-pub(super) fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> RunEffect {
-    let location = loss.partition.as_str();
-    let kind = EffectKind::Anomaly(loss.anomaly);
-    let topic = EffectSubject::Topic(topic_of(location));
-    let whole = part(&Deployment, kind, 1, Times);
-    let effect = if let Some(failure) = control_plane_failure(location) {
-        whole.described(failure)
-    } else if location == METADATA && loss.anomaly == Anomaly::Failed {
-        whole.described("no controller was ever elected")
-    } else if location == METADATA {
-        let records = counted(report.clients.acked, "acknowledged record");
-        whole.described(format!("the cluster lost its metadata, and {records}"))
-    } else {
-        match loss.anomaly {
-            Anomaly::Lost if loss.effect == Some(EffectKind::EmptyOutput) => {
-                part(&topic, EffectKind::EmptyOutput, 1, Times).described("no output")
-            }
-            Anomaly::Unavailable if location.contains('/') => part(&topic, kind, 1, EffectUnit::Partitions),
-            Anomaly::Unavailable => {
-                part(&Host(location.to_owned()), kind, 1, Times).described("left unavailable")
-            }
-            _ => {
-                if let Some(id) = location.strip_prefix("group ") {
-                    part(&EffectSubject::Group(id.to_owned()), kind, loss.count, EffectUnit::Offsets)
-                } else if !counts_records(loss) {
-                    part(&topic, kind, loss.count, EffectUnit::InternalRecords)
-                } else {
-                    part(&topic, loss.effect.unwrap_or(kind), loss.count, Records)
-                }
-            }
-        }
-    };
-    RunEffect { cause: loss.cause, wait: loss.outage, ..effect.because(loss.reason.clone()) }
-}
-
-pub(super) fn of_window(partition: &str, window: &Window) -> RunEffect {
+pub(super) fn of_window(partition: &PartitionName, window: &Window) -> RunEffect {
     let only = window.producer.as_ref().map(|producer| format!("only {producer}: ")).unwrap_or_default();
     part(
-        &EffectSubject::Topic(topic_of(partition)),
+        &EffectSubject::Topic(partition.qualified_topic()),
         EffectKind::NoWrites,
         window.to_us - window.from_us,
         Microseconds,
@@ -227,7 +140,7 @@ pub(super) fn of_stall(group: &str, stall: &Stall) -> RunEffect {
     RunEffect {
         partitions: 1 + stall.other_partitions,
         is_permanent: !stall.is_resolved,
-        topic: Some(topic_of(&stall.partition)),
+        topic: Some(stall.partition.qualified_topic()),
         ..part(&EffectSubject::Group(group.to_owned()), kind, stall.duration_us(), Microseconds)
             .waiting(stall.wait, &stall.reason)
     }
@@ -294,7 +207,7 @@ pub(super) fn of_unsettled(report: &Report) -> Option<RunEffect> {
 fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {
     // If an internal partition has held up a client, it is the reason of that client's effect.
     for (partition, availability) in
-        report.cluster.availability.iter().filter(|(partition, _)| !is_internal(partition))
+        report.cluster.availability.iter().filter(|(partition, _)| !partition.is_internal())
     {
         for window in &availability.windows {
             parts.push(RunEffect {
