@@ -152,7 +152,6 @@ fn of_coordinators(request: &Request, code: i16) -> Option<Response> {
 
 fn of_share_groups(request: &Request, error: ErrorCode) -> Option<Response> {
     let error_code = error.code();
-    let throttle_time_ms = 0;
     Some(match request {
         Request::ShareGroupHeartbeat(_) => {
             share::ShareGroupHeartbeatResponse { error_code, ..Default::default() }.into()
@@ -162,22 +161,21 @@ fn of_share_groups(request: &Request, error: ErrorCode) -> Option<Response> {
             share::ShareAcknowledgeResponse { error_code, ..Default::default() }.into()
         }
         Request::AlterShareGroupOffsets(_) => {
-            share::AlterShareGroupOffsetsResponse { error_code, ..Default::default() }.into()
+            AlterShareGroupOffsetsResponse::default().with_error_code(error_code).into()
         }
         Request::DeleteShareGroupOffsets(_) => {
-            share::DeleteShareGroupOffsetsResponse { error_code, ..Default::default() }.into()
+            DeleteShareGroupOffsetsResponse::default().with_error_code(error_code).into()
         }
         Request::ShareGroupDescribe(r) => {
-            let groups = each(&r.group_ids, |id| share::DescribedGroup::failed(id.clone(), error_code));
-            share::ShareGroupDescribeResponse { throttle_time_ms, groups }.into()
+            let failed = share_group_describe_response::DescribedGroup::default().with_error_code(error_code);
+            let groups = each(&r.group_ids, |id| failed.clone().with_group_id(id.clone()));
+            ShareGroupDescribeResponse::default().with_groups(groups).into()
         }
         Request::DescribeShareGroupOffsets(r) => {
-            let groups = each(&r.groups, |(id, _)| share::GroupOffsets {
-                group_id: id.clone(),
-                topics: Vec::new(),
-                error_code,
-            });
-            share::DescribeShareGroupOffsetsResponse { throttle_time_ms, groups }.into()
+            use describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup as Group;
+            let failed = Group::default().with_error_code(error_code);
+            let groups = each(&r.groups, |group| failed.clone().with_group_id(group.group_id.clone()));
+            DescribeShareGroupOffsetsResponse::default().with_groups(groups).into()
         }
         _ => return refuse_state_request(request, error),
     })

@@ -87,7 +87,7 @@ pub(crate) fn take_denied(
         (Request::StreamsGroupDescribe(r), ResourceKind::Group) => take!(r.group_ids, |id| is_named(id)),
         (Request::ShareGroupDescribe(r), ResourceKind::Group) => take!(r.group_ids, |id| is_named(id)),
         (Request::DescribeShareGroupOffsets(r), ResourceKind::Group) => {
-            take!(r.groups, |(id, _)| is_named(id))
+            take!(r.groups, |group| is_named(&group.group_id))
         }
         (Request::DescribeTransactions(r), ResourceKind::TransactionalId) => {
             take!(r.transactional_ids, |id| is_named(id))

@@ -7,10 +7,10 @@ use super::refusal::refused_streams_group;
 use crate::metadata::MetadataImage;
 use crate::wire::messages::consumer_group_describe_response::DescribedGroup as ConsumerGroup;
 use crate::wire::messages::metadata_response::MetadataResponseTopic;
+use crate::wire::messages::share_group_describe_response::DescribedGroup as ShareGroup;
 use crate::wire::messages::{
     CreateTopicsResponse, DeleteTopicsResponse, MetadataRequest, MetadataResponse, TopicName,
 };
-use crate::wire::share::DescribedGroup as ShareGroup;
 use crate::wire::streams::DescribedGroup as StreamsGroup;
 use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, StrBytes};
 
@@ -115,10 +115,11 @@ impl Access {
 
     fn restrict_shares(&self, group: &mut ShareGroup) {
         self.restrict_operations(&mut group.authorized_operations, Group, &group.group_id);
-        let is_visible = (group.members.iter().flat_map(|member| &member.assignment.topics))
+        let is_visible = (group.members.iter().flat_map(|member| &member.assignment.topic_partitions))
             .all(|topic| self.permits(ApiKey::ShareGroupDescribe, Topic, &topic.topic_name));
         if !is_visible {
-            *group = ShareGroup::failed(group.group_id.clone(), Topic.denied().code());
+            let id = group.group_id.clone();
+            *group = ShareGroup::default().with_group_id(id).with_error_code(Topic.denied().code());
         }
     }
 

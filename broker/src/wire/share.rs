@@ -1,5 +1,6 @@
 //! The messages of share groups (KIP-932), in the versions of Kafka 4.4: with acquire modes (KIP-1206),
 //! renewal (KIP-1222) and lag (KIP-1226). The share coordinator also writes some of these structs to its log.
+//! The admin APIs use the messages of `kafka-protocol`.
 //!
 //! Differs from Kafka: the responses of share groups have no error messages, so tools print the standard text
 //! of an error.
@@ -14,7 +15,6 @@ use crate::ids::{LeaderEpoch, NodeId, Offset, TopicId};
 use crate::records::{Field, FieldReader, FieldWriter, InVersion, Malformed, coded, record};
 
 api_of_tables!(76 versions 1 to 1: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse);
-api_of_tables!(77 versions 1 to 1: ShareGroupDescribeRequest => ShareGroupDescribeResponse);
 api_of_tables!(78 versions 1 to 2: ShareFetchRequest => ShareFetchResponse);
 api_of_tables!(79 versions 1 to 2: ShareAcknowledgeRequest => ShareAcknowledgeResponse);
 api_of_tables!(83 versions 0 to 0: InitializeShareGroupStateRequest => InitializeShareGroupStateResponse);
@@ -22,9 +22,6 @@ api_of_tables!(84 versions 0 to 0: ReadShareGroupStateRequest => ReadShareGroupS
 api_of_tables!(85 versions 0 to 1: WriteShareGroupStateRequest => WriteShareGroupStateResponse);
 api_of_tables!(86 versions 0 to 0: DeleteShareGroupStateRequest => DeleteShareGroupStateResponse);
 api_of_tables!(87 versions 0 to 1: ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse);
-api_of_tables!(90 versions 0 to 1: DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse);
-api_of_tables!(91 versions 0 to 0: AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse);
-api_of_tables!(92 versions 0 to 0: DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse);
 
 /// The type of a field with an error message.
 type Message = Option<Arc<str>>;
@@ -158,98 +155,6 @@ record! {
     pub struct Assignment {
         /// The topic ids and partition numbers.
         partitions: VecSet<(TopicId, i32)>,
-    }
-}
-
-record! {
-    /// The request for the members of share groups.
-    #[derive(Default)]
-    pub struct ShareGroupDescribeRequest {
-        /// The groups to describe.
-        group_ids: Vec<Arc<str>>,
-        /// Whether to report what the client may do with each group.
-        include_authorized_operations: bool,
-    }
-}
-
-record! {
-    /// The response with the members of share groups.
-    pub struct ShareGroupDescribeResponse {
-        /// The time for which the request was throttled by a quota, in milliseconds.
-        throttle_time_ms: i32,
-        /// One entry for each requested group.
-        groups: Vec<DescribedGroup>,
-    }
-}
-
-record! {
-    /// The description of a share group.
-    #[derive(Default)]
-    pub struct DescribedGroup {
-        /// The error code, or 0 if there was no error.
-        error_code: i16,
-        [error_message: Message = |_| None],
-        /// The group id.
-        group_id: Arc<str>,
-        /// `Empty` or `Stable`.
-        group_state: Arc<str>,
-        /// The group epoch.
-        group_epoch: i32,
-        /// The group epoch for which the target assignment was computed.
-        assignment_epoch: i32,
-        /// The name of the assignor.
-        assignor_name: Arc<str>,
-        /// The members.
-        members: Vec<DescribedMember>,
-        /// The bit field of the allowed operations, or `i32::MIN` if not requested.
-        authorized_operations: i32,
-    }
-}
-
-impl DescribedGroup {
-    /// Creates the entry of a group that cannot be described.
-    pub fn failed(group_id: Arc<str>, error_code: i16) -> DescribedGroup {
-        DescribedGroup { group_id, error_code, authorized_operations: i32::MIN, ..Default::default() }
-    }
-}
-
-record! {
-    /// The description of a share group member.
-    pub struct DescribedMember {
-        /// The member id.
-        member_id: Arc<str>,
-        /// The member's `client.rack`.
-        rack_id: Option<Arc<str>>,
-        /// The member epoch.
-        member_epoch: i32,
-        /// The member's `client.id`.
-        client_id: Arc<str>,
-        // Client hosts are not modelled, so the client id is reported instead.
-        [client_host: Arc<str> = |member| member.client_id.clone()],
-        /// The subscription.
-        subscribed_topic_names: VecSet<Arc<str>>,
-        /// The member's current assignment.
-        assignment: DescribedAssignment,
-    }
-}
-
-record! {
-    /// An assignment with the names of its topics.
-    pub struct DescribedAssignment {
-        /// The assigned partitions of each topic.
-        topics: Vec<NamedPartitions>,
-    }
-}
-
-record! {
-    /// Some partitions of a topic.
-    pub struct NamedPartitions {
-        /// The topic id.
-        topic_id: TopicId,
-        /// The topic name.
-        topic_name: Arc<str>,
-        /// The partition numbers.
-        partitions: Vec<i32>,
     }
 }
 
@@ -559,155 +464,5 @@ record! {
         start_offset: Offset,
         /// The number of complete deliveries from the start offset on.
         complete_count: InVersion<1, CompleteCount>,
-    }
-}
-
-/// The names of topics, each with partition numbers, or `None` for all that a group has.
-pub type TopicSelection = Option<Vec<(Arc<str>, Vec<i32>)>>;
-
-record! {
-    /// The request for the start offsets and the lag of share groups.
-    #[derive(Default)]
-    pub struct DescribeShareGroupOffsetsRequest {
-        /// The group ids, each with its partitions.
-        groups: Vec<(Arc<str>, TopicSelection)>,
-    }
-}
-
-record! {
-    /// The response with the start offsets and the lag of share groups.
-    pub struct DescribeShareGroupOffsetsResponse {
-        /// The time for which the request was throttled by a quota, in milliseconds.
-        throttle_time_ms: i32,
-        /// One entry for each requested group.
-        groups: Vec<GroupOffsets>,
-    }
-}
-
-record! {
-    /// The start offsets of a share group.
-    pub struct GroupOffsets {
-        /// The group id.
-        group_id: Arc<str>,
-        /// Its topics.
-        topics: Vec<TopicOffsets>,
-        /// The error code, or 0 if there was no error.
-        error_code: i16,
-        [error_message: Message = |_| None],
-    }
-}
-
-record! {
-    /// The start offsets of a share group in a topic.
-    pub struct TopicOffsets {
-        /// The topic name.
-        topic_name: Arc<str>,
-        /// The topic id, or nil if the topic is unknown.
-        topic_id: TopicId,
-        /// Its partitions.
-        partitions: Vec<PartitionOffset>,
-    }
-}
-
-record! {
-    /// The start offset of a share-partition.
-    pub struct PartitionOffset {
-        /// The partition number.
-        partition: i32,
-        /// The stored start offset, or -1 if there is none.
-        start_offset: Offset,
-        /// The stored leader epoch.
-        leader_epoch: LeaderEpoch,
-        /// The number of offsets below the high watermark whose delivery is not complete, or -1 if unknown.
-        lag: InVersion<1, i64>,
-        /// The error code, or 0 if there was no error.
-        error_code: i16,
-        [error_message: Message = |_| None],
-    }
-}
-
-/// A topic name with the new start offset of each partition number.
-pub type NewStartOffsets = (Arc<str>, Vec<(i32, Offset)>);
-
-record! {
-    /// The request that sets the start offsets of an empty share group.
-    #[derive(Default)]
-    pub struct AlterShareGroupOffsetsRequest {
-        /// The group id.
-        group_id: Arc<str>,
-        /// The new start offsets.
-        topics: Vec<NewStartOffsets>,
-    }
-}
-
-record! {
-    /// The response to [`AlterShareGroupOffsetsRequest`].
-    #[derive(Default)]
-    pub struct AlterShareGroupOffsetsResponse {
-        /// The time for which the request was throttled by a quota, in milliseconds.
-        throttle_time_ms: i32,
-        /// The error code of the whole request, or 0 if there was no error.
-        error_code: i16,
-        [error_message: Message = |_| None],
-        /// The result for each topic.
-        responses: Vec<AlteredTopic>,
-    }
-}
-
-record! {
-    /// The result of setting the start offsets in one topic.
-    pub struct AlteredTopic {
-        /// The topic name.
-        topic_name: Arc<str>,
-        /// The topic id, or nil if the topic is unknown.
-        topic_id: TopicId,
-        /// The result for each partition.
-        partitions: Vec<PartitionResult>,
-    }
-}
-
-record! {
-    /// The request that deletes the state of an empty share group in some topics.
-    #[derive(Default)]
-    pub struct DeleteShareGroupOffsetsRequest {
-        /// The group id.
-        group_id: Arc<str>,
-        /// The topics.
-        topics: Vec<NamedTopic>,
-    }
-}
-
-record! {
-    /// A topic in a request.
-    pub struct NamedTopic {
-        /// The topic name.
-        topic_name: Arc<str>,
-    }
-}
-
-record! {
-    /// The response to [`DeleteShareGroupOffsetsRequest`].
-    #[derive(Default)]
-    pub struct DeleteShareGroupOffsetsResponse {
-        /// The time for which the request was throttled by a quota, in milliseconds.
-        throttle_time_ms: i32,
-        /// The error code of the whole request, or 0 if there was no error.
-        error_code: i16,
-        [error_message: Message = |_| None],
-        /// The result for each topic.
-        responses: Vec<DeletedTopic>,
-    }
-}
-
-record! {
-    /// The result of deleting a group's state in one topic.
-    pub struct DeletedTopic {
-        /// The topic name.
-        topic_name: Arc<str>,
-        /// The topic id, or nil if the topic is unknown.
-        topic_id: TopicId,
-        /// The error code, or 0 if there was no error.
-        error_code: i16,
-        [error_message: Message = |_| None],
     }
 }

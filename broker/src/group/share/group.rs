@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::assignor::assign;
+use super::record::NamedPartitions;
 use super::record::{ShareAssignment, ShareGroupEpoch, ShareRecord, ShareSubscription, StatePartitions};
 use crate::collections::{VecMap, VecSet};
 use crate::group::consumer::{Assignment, TargetEpoch, topics_hash};
@@ -10,7 +11,7 @@ use crate::ids::TopicId;
 use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant};
 use crate::timing::ProcessTiming;
-use crate::wire::share::{NamedPartitions, by_topic};
+use crate::wire::share::by_topic;
 
 /// A member of a share group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

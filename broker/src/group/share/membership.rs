@@ -14,8 +14,12 @@ use crate::group::record::GroupRecord;
 use crate::metadata::MetadataImage;
 use crate::rpc::ReplyTo;
 use crate::share::{ShareKey, StateOperation, check_enabled};
+use crate::wire::messages::share_group_describe_response::{
+    self as described, DescribedGroup, TopicPartitions,
+};
+use crate::wire::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use crate::wire::share::*;
-use crate::wire::{ErrorCode, Operations, Response};
+use crate::wire::{ErrorCode, Operations, Response, text};
 
 /// The name of the only assignor.
 const ASSIGNOR: &str = "simple";
@@ -255,33 +259,40 @@ pub(in crate::group) fn describe(
     request: &ShareGroupDescribeRequest,
     image: &MetadataImage,
 ) -> ShareGroupDescribeResponse {
-    let describe = |id: &Arc<str>| -> Result<DescribedGroup, ErrorCode> {
+    let describe = |id: &str| -> Result<DescribedGroup, ErrorCode> {
         check_enabled(image)?;
         let shard = groups.runtime.shard(groups.coordinator_partition(id, image)?)?;
         let group = shard.committed.shares.get(id).ok_or(ErrorCode::GroupIdNotFound)?;
-        let members =
-            group.members.iter().map(|(id, ShareMember { subscription, current })| DescribedMember {
-                member_id: id.clone(),
-                rack_id: subscription.rack_id.clone(),
-                member_epoch: current.epoch,
-                client_id: subscription.client_id.clone(),
-                subscribed_topic_names: subscription.topics.clone(),
-                assignment: DescribedAssignment { topics: with_names(&current.partitions, image) },
-            });
-        Ok(DescribedGroup {
-            error_code: 0,
-            group_id: id.clone(),
-            group_state: group.state().into(),
-            group_epoch: group.epoch.epoch,
-            assignment_epoch: group.target_epoch.epoch,
-            assignor_name: ASSIGNOR.into(),
-            members: members.collect(),
-            authorized_operations: Operations::Group.authorized(request.include_authorized_operations),
-        })
+        let members = group.members.iter().map(|(id, member)| describe_member(id, member, image));
+        Ok(DescribedGroup::default()
+            .with_group_state(text(group.state()))
+            .with_group_epoch(group.epoch.epoch)
+            .with_assignment_epoch(group.target_epoch.epoch)
+            .with_assignor_name(text(ASSIGNOR))
+            .with_members(members.collect())
+            .with_authorized_operations(Operations::Group.authorized(request.include_authorized_operations)))
     };
-    let described = request
-        .group_ids
-        .iter()
-        .map(|id| describe(id).unwrap_or_else(|error| DescribedGroup::failed(id.clone(), error.code())));
-    ShareGroupDescribeResponse { throttle_time_ms: 0, groups: described.collect() }
+    let failed = |error: ErrorCode| DescribedGroup::default().with_error_code(error.code());
+    let described =
+        request.group_ids.iter().map(|id| describe(id).unwrap_or_else(failed).with_group_id(id.clone()));
+    ShareGroupDescribeResponse::default().with_groups(described.collect())
+}
+
+fn describe_member(id: &str, member: &ShareMember, image: &MetadataImage) -> described::Member {
+    let ShareMember { subscription, current } = member;
+    let topics = with_names(&current.partitions, image).into_iter().map(|topic| {
+        TopicPartitions::default()
+            .with_topic_id(topic.topic_id)
+            .with_topic_name(TopicName(text(&topic.topic_name)))
+            .with_partitions(topic.partitions)
+    });
+    described::Member::default()
+        .with_member_id(text(id))
+        .with_rack_id(subscription.rack_id.as_deref().map(text))
+        .with_member_epoch(current.epoch)
+        .with_client_id(text(&subscription.client_id))
+        // Client hosts are not modelled, so the client id is reported instead.
+        .with_client_host(text(&subscription.client_id))
+        .with_subscribed_topic_names(subscription.topics.iter().map(|topic| TopicName(text(topic))).collect())
+        .with_assignment(described::Assignment::default().with_topic_partitions(topics.collect()))
 }

@@ -9,12 +9,22 @@ use crate::group::context::{CoordinatorContext, client_error};
 use crate::group::groups::{Groups, PendingOperation};
 use crate::ids::TopicId;
 use crate::metadata::MetadataImage;
-use crate::records::InVersion;
 use crate::rpc::ReplyTo;
 use crate::security::acl::ResourceKind;
 use crate::share::{ShareKey, StateOperation, check_enabled};
-use crate::wire::share::*;
-use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
+use crate::wire::messages::alter_share_group_offsets_response::{
+    AlterShareGroupOffsetsResponsePartition as AlteredPartition,
+    AlterShareGroupOffsetsResponseTopic as AlteredTopic,
+};
+use crate::wire::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as DeletedTopic;
+use crate::wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as Selection;
+use crate::wire::messages::describe_share_group_offsets_response::{
+    DescribeShareGroupOffsetsResponseGroup as GroupOffsets,
+    DescribeShareGroupOffsetsResponsePartition as PartitionOffset,
+    DescribeShareGroupOffsetsResponseTopic as TopicOffsets,
+};
+use crate::wire::messages::*;
+use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, text};
 
 /// Returns the id of a topic, or nil if it is unknown. Fails if the client may not use the topic with this API.
 fn topic_id(name: &str, api: ApiKey, context: &CoordinatorContext<'_>) -> Result<TopicId, ErrorCode> {
@@ -59,26 +69,22 @@ pub(in crate::group) fn describe(
     let described: Vec<_> = request
         .groups
         .iter()
-        .map(|(id, selection)| {
-            let topics = selected_topics(groups, id, selection, context);
-            GroupOffsets {
-                group_id: id.clone(),
-                error_code: code(&topics),
-                topics: topics.unwrap_or_default(),
-            }
+        .map(|selection| {
+            let topics = selected_topics(groups, selection, context);
+            GroupOffsets::default()
+                .with_group_id(selection.group_id.clone())
+                .with_error_code(code(&topics))
+                .with_topics(topics.unwrap_or_default())
         })
         .collect();
     let mut keys = Vec::new();
-    for (group, topic) in
-        described.iter().flat_map(|group| group.topics.iter().map(move |topic| (group, topic)))
-    {
-        let existing = topic
-            .partitions
-            .iter()
-            .filter(|partition| context.image.partition(&topic.topic_id, partition.partition).is_some());
-        keys.extend(
-            existing.map(|partition| ShareKey::new(&group.group_id, topic.topic_id, partition.partition)),
-        );
+    for group in &described {
+        let id = Arc::from(group.group_id.as_str());
+        for topic in &group.topics {
+            let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
+            let existing = indexes.filter(|index| context.image.partition(&topic.topic_id, *index).is_some());
+            keys.extend(existing.map(|index| ShareKey::new(&id, topic.topic_id, index)));
+        }
     }
     groups.read_share_state(Purpose::DescribeOffsets(to, described), keys, context);
 }
@@ -86,32 +92,26 @@ pub(in crate::group) fn describe(
 /// Returns the entries of the selected partitions, without start offsets.
 fn selected_topics(
     groups: &Groups,
-    id: &str,
-    selection: &TopicSelection,
+    selection: &Selection,
     context: &CoordinatorContext<'_>,
 ) -> Result<Vec<TopicOffsets>, ErrorCode> {
     check_enabled(context.image)?;
+    let id = selection.group_id.as_str();
     if id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let entry = |name: &Arc<str>, partitions: &[i32]| {
+    let entry = |name: &str, partitions: &[i32]| {
         let topic = topic_id(name, ApiKey::DescribeShareGroupOffsets, context);
-        let error_code = code(&topic);
-        let each = |&partition: &i32| PartitionOffset {
-            partition,
-            start_offset: -1,
-            leader_epoch: 0,
-            lag: InVersion(-1),
-            error_code,
-        };
-        TopicOffsets {
-            topic_name: name.clone(),
-            topic_id: topic.unwrap_or_default(),
-            partitions: partitions.iter().map(each).collect(),
-        }
+        let unknown = PartitionOffset::default().with_start_offset(-1).with_error_code(code(&topic));
+        TopicOffsets::default()
+            .with_topic_name(TopicName(text(name)))
+            .with_topic_id(topic.unwrap_or_default())
+            .with_partitions(
+                partitions.iter().map(|index| unknown.clone().with_partition_index(*index)).collect(),
+            )
     };
-    if let Some(topics) = selection {
-        return Ok(topics.iter().map(|(name, partitions)| entry(name, partitions)).collect());
+    if let Some(topics) = &selection.topics {
+        return Ok(topics.iter().map(|topic| entry(&topic.topic_name, &topic.partitions)).collect());
     }
     let group = groups.share_group(groups.coordinator_partition(id, context.image)?, id);
     let topics = group.map(|group| with_names(&group.known.initialized, context.image)).unwrap_or_default();
@@ -123,7 +123,7 @@ fn selected_topics(
 }
 
 fn alter_failed(_: Response, error: ErrorCode) -> Response {
-    AlterShareGroupOffsetsResponse { error_code: error.code(), ..Default::default() }.into()
+    AlterShareGroupOffsetsResponse::default().with_error_code(error.code()).into()
 }
 
 /// Handles AlterShareGroupOffsets: replaces the state of partitions, with the group epoch as state epoch. That fences
@@ -134,28 +134,30 @@ pub(in crate::group) fn alter(
     request: &AlterShareGroupOffsetsRequest,
     context: &mut CoordinatorContext<'_>,
 ) {
-    let id = &request.group_id;
+    let id = &Arc::from(request.group_id.as_str());
     let image = context.image;
     let started = check_empty(groups, id, image).and_then(|partition| {
         let state_epoch = groups.share_group(partition, id).unwrap_or(&ShareGroup::initial()).epoch.epoch;
         let mut calls = Vec::new();
         let mut named = Vec::new();
-        let topics = request.topics.iter().map(|(name, offsets)| {
+        let topics = request.topics.iter().map(|requested| {
+            let name = &requested.topic_name;
             let topic = topic_id(name, to.api_key, context);
             named.extend(topic.ok().filter(|id| !id.is_nil()));
-            let partitions = offsets.iter().map(|&(partition, start_offset)| {
+            let partitions = requested.partitions.iter().map(|offset| {
+                let partition = offset.partition_index;
                 let existing = topic.and_then(|id| {
                     image.partition(&id, partition).map(|_| id).ok_or(ErrorCode::UnknownTopicOrPartition)
                 });
-                let initialize = StateOperation::Initialize { state_epoch, start_offset };
+                let initialize =
+                    StateOperation::Initialize { state_epoch, start_offset: offset.start_offset };
                 calls.extend(existing.map(|topic| (ShareKey::new(id, topic, partition), initialize)));
-                PartitionResult { partition, error_code: code(&existing) }
+                AlteredPartition::default().with_partition_index(partition).with_error_code(code(&existing))
             });
-            AlteredTopic {
-                topic_name: name.clone(),
-                topic_id: image.topic_id(name).unwrap_or_default(),
-                partitions: partitions.collect(),
-            }
+            AlteredTopic::default()
+                .with_topic_name(name.clone())
+                .with_topic_id(image.topic_id(name).unwrap_or_default())
+                .with_partitions(partitions.collect())
         });
         let topics: Vec<_> = topics.into_iter().collect();
         // As in Kafka, a topic counts as initialized even if it has none of the partitions, which creates the group.
@@ -171,15 +173,14 @@ pub(in crate::group) fn alter(
         groups.change_share_state(partition, id, purpose, calls, context)
     });
     if let Err(error) = started {
-        context.out.reply(
-            to,
-            AlterShareGroupOffsetsResponse { error_code: client_error(error).code(), ..Default::default() },
-        );
+        context
+            .out
+            .reply(to, AlterShareGroupOffsetsResponse::default().with_error_code(client_error(error).code()));
     }
 }
 
 fn delete_failed(_: Response, error: ErrorCode) -> Response {
-    DeleteShareGroupOffsetsResponse { error_code: error.code(), ..Default::default() }.into()
+    DeleteShareGroupOffsetsResponse::default().with_error_code(error.code()).into()
 }
 
 /// Returns the calls that delete a group's state in all partitions of some topics.
@@ -201,22 +202,21 @@ pub(in crate::group) fn delete(
     request: &DeleteShareGroupOffsetsRequest,
     context: &mut CoordinatorContext<'_>,
 ) {
-    let id = &request.group_id;
+    let id = &Arc::from(request.group_id.as_str());
     let image = context.image;
     let started = check_empty(groups, id, image).and_then(|partition| {
         let topic_ids = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?.known.topics();
         let topics: Vec<_> = request
             .topics
             .iter()
-            .map(|NamedTopic { topic_name }| {
-                let topic = topic_id(topic_name, to.api_key, context).and_then(|topic| {
+            .map(|requested| {
+                let topic = topic_id(&requested.topic_name, to.api_key, context).and_then(|topic| {
                     topic_ids.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition)
                 });
-                DeletedTopic {
-                    topic_name: topic_name.clone(),
-                    topic_id: topic.unwrap_or_default(),
-                    error_code: code(&topic),
-                }
+                DeletedTopic::default()
+                    .with_topic_name(requested.topic_name.clone())
+                    .with_topic_id(topic.unwrap_or_default())
+                    .with_error_code(code(&topic))
             })
             .collect();
         let calls = deletions(id, topics.iter().map(|topic| topic.topic_id), image);
@@ -225,7 +225,7 @@ pub(in crate::group) fn delete(
     if let Err(error) = started {
         context.out.reply(
             to,
-            DeleteShareGroupOffsetsResponse { error_code: client_error(error).code(), ..Default::default() },
+            DeleteShareGroupOffsetsResponse::default().with_error_code(client_error(error).code()),
         );
     }
 }
@@ -255,18 +255,19 @@ pub(super) fn response(purpose: Purpose, group: Option<&Arc<str>>, results: &Res
             for group in &mut groups {
                 add_offsets(group, results);
             }
-            let response = DescribeShareGroupOffsetsResponse { throttle_time_ms: 0, groups }.into();
+            let response = DescribeShareGroupOffsetsResponse::default().with_groups(groups).into();
             PendingOperation::Client { to, response, on_error: |response, _| response }
         }
         Purpose::AlterOffsets(to, mut responses) => {
             for AlteredTopic { topic_id, partitions, .. } in &mut responses {
                 for partition in partitions {
-                    let result = group
-                        .and_then(|group| results.get(&ShareKey::new(group, *topic_id, partition.partition)));
+                    let result = group.and_then(|group| {
+                        results.get(&ShareKey::new(group, *topic_id, partition.partition_index))
+                    });
                     partition.error_code = result.map_or(partition.error_code, code);
                 }
             }
-            let response = AlterShareGroupOffsetsResponse { responses, ..Default::default() }.into();
+            let response = AlterShareGroupOffsetsResponse::default().with_responses(responses).into();
             PendingOperation::Client { to, response, on_error: alter_failed }
         }
         Purpose::DeleteOffsets(to, mut responses) => {
@@ -275,20 +276,21 @@ pub(super) fn response(purpose: Purpose, group: Option<&Arc<str>>, results: &Res
                     results.iter().find(|(key, result)| key.partition.0 == topic.topic_id && result.is_err());
                 topic.error_code = failed.map_or(topic.error_code, |(_, result)| code(result));
             }
-            let response = DeleteShareGroupOffsetsResponse { responses, ..Default::default() }.into();
+            let response = DeleteShareGroupOffsetsResponse::default().with_responses(responses).into();
             PendingOperation::Client { to, response, on_error: delete_failed }
         }
     }
 }
 
 fn add_offsets(GroupOffsets { group_id, topics, .. }: &mut GroupOffsets, results: &Results) {
+    let group_id = &Arc::from(group_id.as_str());
     for TopicOffsets { topic_id, partitions, .. } in topics {
         for partition in partitions {
-            match results.get(&ShareKey::new(group_id, *topic_id, partition.partition)) {
+            match results.get(&ShareKey::new(group_id, *topic_id, partition.partition_index)) {
                 Some(Ok((state, high_watermark))) => {
                     partition.start_offset = state.start_offset;
                     partition.leader_epoch = state.leader_epoch;
-                    partition.lag = InVersion(state.lag(*high_watermark));
+                    partition.lag = state.lag(*high_watermark);
                 }
                 Some(Err(error)) => partition.error_code = error.code(),
                 None => {}

@@ -17,7 +17,9 @@ use crate::share::{PartitionState, RemoteOperation, RetryingClient, ShareKey, St
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 use crate::wire::ErrorCode;
-use crate::wire::share::{AlteredTopic, DeletedTopic, GroupOffsets};
+use crate::wire::messages::alter_share_group_offsets_response::AlterShareGroupOffsetsResponseTopic as AlteredTopic;
+use crate::wire::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as DeletedTopic;
+use crate::wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup as GroupOffsets;
 
 /// The result for each share-partition: its state, and the high watermark if it was looked up.
 pub(super) type Results = VecMap<ShareKey, Result<(PartitionState, Offset), ErrorCode>>;

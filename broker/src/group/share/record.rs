@@ -6,7 +6,6 @@ use crate::collections::VecSet;
 use crate::group::consumer::{Assignment, TargetEpoch};
 use crate::ids::TopicId;
 use crate::records::{coordinator_records, record};
-use crate::wire::share::NamedPartitions;
 
 coordinator_records! {
     /// A record of a share group. Every key starts with the group id. A value of `None` is a tombstone.
@@ -23,6 +22,18 @@ coordinator_records! {
         Current { member: Arc<str> } = 14 => ShareAssignment, flexible 0;
         /// The partitions that have state at the share coordinator (`ShareGroupStatePartitionMetadataKey`).
         State {} = 15 => StatePartitions, flexible 0;
+    }
+}
+
+record! {
+    /// Some partitions of a topic.
+    pub struct NamedPartitions {
+        /// The topic id.
+        topic_id: TopicId,
+        /// The topic name.
+        topic_name: Arc<str>,
+        /// The partition numbers.
+        partitions: Vec<i32>,
     }
 }
 

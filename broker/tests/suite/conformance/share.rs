@@ -6,6 +6,7 @@ use kafkasim_broker::wire::share::*;
 use kafkasim_broker::wire::{ApiKey, Request};
 
 use super::samples::TOPIC;
+use crate::share::admin;
 
 /// Returns a well-formed request of this API, for partition 0 of a topic.
 pub fn sample(api_key: ApiKey, topic: TopicId) -> Request {
@@ -29,9 +30,7 @@ pub fn sample(api_key: ApiKey, topic: TopicId) -> Request {
             }
             .into()
         }
-        ApiKey::ShareGroupDescribe => {
-            ShareGroupDescribeRequest { group_ids: vec![group_id], ..Default::default() }.into()
-        }
+        ApiKey::ShareGroupDescribe => admin::describe(&group_id).into(),
         ApiKey::ShareFetch => {
             let topics = by_topic([(topic, (partition, Vec::new()))]);
             ShareFetchRequest { group_id: group, member_id, topics, max_records: 1, ..Default::default() }
@@ -41,17 +40,9 @@ pub fn sample(api_key: ApiKey, topic: TopicId) -> Request {
             let topics = by_topic([(topic, (partition, vec![accepted]))]);
             ShareAcknowledgeRequest { group_id: group, member_id, topics, ..Default::default() }.into()
         }
-        ApiKey::DescribeShareGroupOffsets => {
-            DescribeShareGroupOffsetsRequest { groups: vec![(group_id, None)] }.into()
-        }
-        ApiKey::AlterShareGroupOffsets => {
-            AlterShareGroupOffsetsRequest { group_id, topics: vec![(TOPIC.into(), vec![(partition, 0)])] }
-                .into()
-        }
-        ApiKey::DeleteShareGroupOffsets => {
-            DeleteShareGroupOffsetsRequest { group_id, topics: vec![NamedTopic { topic_name: TOPIC.into() }] }
-                .into()
-        }
+        ApiKey::DescribeShareGroupOffsets => admin::describe_offsets(&group_id, None).into(),
+        ApiKey::AlterShareGroupOffsets => admin::alter_offset(&group_id, TOPIC, partition, 0).into(),
+        ApiKey::DeleteShareGroupOffsets => admin::delete_offsets(&group_id, TOPIC).into(),
         ApiKey::InitializeShareGroupState => {
             let topics =
                 by_topic([(topic, InitializedPartition { partition, state_epoch: 1, start_offset: 0 })]);

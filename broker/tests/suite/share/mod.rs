@@ -1,6 +1,7 @@
 //! Share groups on whole nodes. `recorded.rs` replays sequences that were recorded on Kafka 4.4.0. The tests here cover
 //! failures and the passage of time, which those and `sim/interop/run kafka` leave out.
 
+pub mod admin;
 mod group;
 mod queue;
 mod recorded;
@@ -251,7 +252,7 @@ fn a_silent_member_is_removed_also_by_a_new_coordinator_and_an_empty_group_stays
     let mut queue = Queue::new(&[("offsets.retention.minutes", "1")], &[], [&[0], &[0]]);
     let state = |queue: &mut Queue, after: u32| {
         queue.cluster.run_for(SECOND * after);
-        let request = ShareGroupDescribeRequest { group_ids: vec!["g".into()], ..Default::default() };
+        let request = admin::describe("g");
         call!(queue, FIRST, ShareGroupDescribe, request).groups[0].group_state.to_string()
     };
     queue.cluster.crash(FIRST);
@@ -265,8 +266,7 @@ fn a_silent_member_is_removed_also_by_a_new_coordinator_and_an_empty_group_stays
 #[test]
 fn altering_the_offsets_fences_the_leader() {
     let mut queue = held(&[], &[], [&[0], &[0]]);
-    let alter =
-        AlterShareGroupOffsetsRequest { group_id: "g".into(), topics: vec![("t".into(), vec![(0, 4)])] };
+    let alter = admin::alter_offset("g", "t", 0, 4);
     assert_eq!(
         error_name(call!(queue, FIRST, AlterShareGroupOffsets, alter.clone()).error_code),
         "NON_EMPTY_GROUP"
@@ -285,12 +285,10 @@ fn altering_the_offsets_fences_the_leader() {
 fn altering_only_a_missing_partition_makes_the_others_start_at_zero() {
     let mut queue = Queue::new(&[], &[], [&[0], &[0]]);
     queue.heartbeat("A", -1);
-    let topics = vec![NamedTopic { topic_name: "t".into() }];
-    let delete = DeleteShareGroupOffsetsRequest { group_id: "g".into(), topics };
+    let delete = admin::delete_offsets("g", "t");
     assert_eq!(call!(queue, FIRST, DeleteShareGroupOffsets, delete).error_code, 0);
     queue.write(3, BatchBuilder::new());
-    let alter =
-        AlterShareGroupOffsetsRequest { group_id: "g".into(), topics: vec![("t".into(), vec![(7, 1)])] };
+    let alter = admin::alter_offset("g", "t", 7, 1);
     assert_eq!(call!(queue, FIRST, AlterShareGroupOffsets, alter).error_code, 0);
     queue.heartbeat("B", 0);
     queue.cluster.run_for(SECOND);

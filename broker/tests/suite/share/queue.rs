@@ -263,12 +263,10 @@ impl Queue {
 
     /// Returns the stored start offset and the lag as text.
     pub fn offsets(&mut self) -> String {
-        let request = DescribeShareGroupOffsetsRequest {
-            groups: vec![("g".into(), Some(vec![("t".into(), vec![0])]))],
-        };
+        let request = super::admin::describe_offsets("g", Some("t"));
         let partition =
             &call!(self, FIRST, DescribeShareGroupOffsets, request).groups[0].topics[0].partitions[0];
-        let lag = if partition.lag.0 < 0 { "no lag".to_owned() } else { format!("lag {}", partition.lag.0) };
+        let lag = if partition.lag < 0 { "no lag".to_owned() } else { format!("lag {}", partition.lag) };
         format!("start {}, {lag}", partition.start_offset)
     }
 
