@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `session.rs` | the SASL state of a connection, and PLAIN (KIP-43, KIP-152, KIP-368) |
 //! | `scram.rs` | SCRAM credentials and the SCRAM exchange (RFC 5802, KIP-84) |
+//! | `jaas.rs` | the syntax of `sasl.jaas.config` |
 //! | `acl.rs` | the codes in ACLs, their validation, and filters |
 //! | `access.rs` | the decisions of Kafka's `StandardAuthorizer` for one client (KIP-801) |
 //! | `permissions.rs` | the table of the permissions that each API needs |
@@ -13,6 +14,7 @@
 
 mod access;
 pub mod acl;
+pub mod jaas;
 mod permissions;
 mod refusal;
 mod resources;

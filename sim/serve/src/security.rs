@@ -8,6 +8,7 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::config::{AuthorizerConfig, ConfigError, SaslConfig, SecurityConfig, flag, ms, split_list};
 use broker::metadata::UserScramCredentialRecord;
+use broker::security::jaas::LoginModule;
 use broker::security::scram::{ITERATIONS, Mechanism};
 use plan::Plan;
 use rand::RngCore;
@@ -220,21 +221,22 @@ fn read_sasl(configs: &mut Unread) -> Result<SaslConfig, SecurityError> {
 /// Returns the names and passwords in the `user_NAME` options of a JAAS login module, or `None` if the text
 /// is not that module or has other options. `username` and `password` are allowed: they are the broker's own
 /// login, which Kafka does not use either if brokers connect to each other without SASL.
-fn jaas_users(text: &str, module: &str) -> Option<Vec<(String, String)>> {
-    let options = text.strip_prefix(module)?.trim_start().strip_prefix("required")?.strip_suffix(';')?;
+fn jaas_users(text: &str, class: &str) -> Option<Vec<(String, String)>> {
+    let module =
+        LoginModule::parse(text).filter(|module| module.class == class && module.flag == "required")?;
     let mut users = Vec::new();
-    for (key, value) in options_of(options, ' ')? {
-        match key.strip_prefix("user_") {
-            Some(user) => users.push((user.to_owned(), value.to_owned())),
-            None if matches!(key, "username" | "password") => {}
-            None => return None,
+    for (key, value) in module.options {
+        if let Some(user) = key.strip_prefix("user_") {
+            users.push((user.to_owned(), value));
+        } else if key != "username" && key != "password" {
+            return None;
         }
     }
     Some(users)
 }
 
-/// Splits a text into `key=value` pairs. A value may be quoted, and cannot contain a backslash.
-fn options_of(text: &str, separator: char) -> Option<Vec<(&str, &str)>> {
+/// Splits the options of `--add-scram` at their commas. A value may be quoted, and cannot contain a backslash.
+fn scram_options(text: &str) -> Option<Vec<(&str, &str)>> {
     let mut rest = text.trim();
     let mut options = Vec::new();
     while !rest.is_empty() {
@@ -242,10 +244,10 @@ fn options_of(text: &str, separator: char) -> Option<Vec<(&str, &str)>> {
         let after = after.trim_start();
         let (value, after) = match after.strip_prefix(['"', '\'']) {
             Some(quoted) => quoted.split_once(&after[..1])?,
-            None => after.split_once(separator).unwrap_or((after, "")),
+            None => after.split_once(',').unwrap_or((after, "")),
         };
         options.push((key.trim(), value));
-        rest = after.trim_start_matches(separator).trim_start();
+        rest = after.trim_start_matches(',').trim_start();
     }
     if text.contains('\\') {
         return None;
@@ -275,7 +277,7 @@ fn credential(text: &str, enabled: &[String]) -> Result<UserScramCredentialRecor
     let parse = || {
         let (mechanism, options) = text.split_once('=')?;
         let mut options: BTreeMap<_, _> =
-            options_of(options.strip_prefix('[')?.strip_suffix(']')?, ',')?.into_iter().collect();
+            scram_options(options.strip_prefix('[')?.strip_suffix(']')?)?.into_iter().collect();
         let iterations =
             options.remove("iterations").map_or(Some(*ITERATIONS.start()), |count| count.parse().ok())?;
         let user = options.remove("name")?;

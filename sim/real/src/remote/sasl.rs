@@ -3,11 +3,11 @@
 //! Differs from Kafka: the commands for real clusters do not authenticate again (KIP-368). They reconnect
 //! when a SASL session has expired.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use broker::security::jaas::LoginModule;
 use broker::security::scram::{ITERATIONS, Mechanism};
 use broker::wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use broker::wire::{ApiKey, Response};
@@ -36,7 +36,8 @@ impl Login {
         if scram.is_none() && name != "PLAIN" {
             return Err(ClientConfigError::new(MECHANISM, "expected PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"));
         }
-        let mut options = configs.remove(JAAS).and_then(|text| jaas_options(&text)).unwrap_or_default();
+        let module = configs.remove(JAAS).and_then(|text| LoginModule::parse(&text));
+        let mut options = module.map(|module| module.options).unwrap_or_default();
         if options.get("tokenauth").is_some_and(|value| value != "false") {
             return Err(ClientConfigError::new(JAAS, "delegation tokens are not supported; use a password"));
         }
@@ -114,44 +115,9 @@ fn exchange(connection: &mut BrokerConnection, message: String) -> Result<String
     Ok(String::from_utf8_lossy(&response.auth_bytes).into_owned())
 }
 
-/// Returns the options of a JAAS login module: `MODULE FLAG key="value" ...;`. Comments are refused.
-fn jaas_options(text: &str) -> Option<BTreeMap<String, String>> {
-    let mut rest = text.trim().strip_suffix(';')?;
-    let mut options = BTreeMap::new();
-    while let Some((before, after)) = rest.split_once('=') {
-        if before.contains('/') {
-            return None;
-        }
-        let mut chars = after.trim_start().chars();
-        let mut value = String::new();
-        match chars.next()? {
-            quote @ ('"' | '\'') => loop {
-                match chars.next()? {
-                    '\\' => value.push(chars.next()?),
-                    next if next == quote => break,
-                    next => value.push(next),
-                }
-            },
-            first => value
-                .extend([first].into_iter().chain(chars.by_ref().take_while(|next| !next.is_whitespace()))),
-        }
-        options.insert(before.split_whitespace().next_back()?.to_owned(), value);
-        rest = chars.as_str();
-    }
-    Some(options)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_quoted_option_can_have_any_character() {
-        let options =
-            jaas_options(r#"a.Module required username = bob password="a=\"; \\b" x='y';"#).unwrap();
-        assert_eq!(options.values().collect::<Vec<_>>(), [r#"a="; \b"#, "bob", "y"]);
-        assert_eq!(jaas_options("a.Module required password=\"open;"), None);
-    }
 
     /// The example of RFC 7677, section 3.
     #[test]
