@@ -24,7 +24,7 @@ fn rules(text: &str) -> BTreeSet<&str> {
 }
 
 /// Appends the Rust files below a directory to `text`.
-pub fn read(directory: &Path, text: &mut String) {
+fn read(directory: &Path, text: &mut String) {
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {

@@ -1,32 +1,33 @@
 //! Tests that a config which sets a period belongs to a timer whose phase the seed decides.
 
-use broker::timing::Periodic;
+use std::collections::BTreeSet;
 
-use super::rules::read;
-use crate::support::root;
+use broker::timing::Periodic;
+use scenarios::catalogue::{Effect, Section};
+use simulator::language::LANGUAGE;
 
 /// How the name of a config ends if it sets a period.
 const ENDINGS: [&str; 3] = [".interval.ms", ".interval.seconds", ".max.age.ms"];
 /// The endings of the configs that count from an event, and so have no phase.
-const NOT_PERIODIC: [&str; 3] =
-    ["max.poll.interval.ms", ".assignment.interval.ms", "probing.rebalance.interval.ms"];
+const NOT_PERIODIC: [&str; 4] =
+    ["max.poll.interval.ms", ".assignment.interval.ms", "probing.rebalance.interval.ms", "purge.interval.ms"];
 
 #[test]
 fn every_config_of_a_period_has_a_periodic_timer() {
-    let mut code = String::new();
-    for directory in ["broker/src", "scenarios/src", "sim/engine/src"] {
-        read(&root().join(directory), &mut code);
-    }
-    let mut periods = 0;
-    for name in code.split('"') {
-        let is_name = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'.');
-        let ends_with_any = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
-        if is_name && ends_with_any(&ENDINGS) && !ends_with_any(&NOT_PERIODIC) {
-            // A group's own config has the name of the broker's, without `group.`.
-            let is_known = |name: &str| Periodic::CONFIGS.contains(&name);
-            assert!(is_known(name) || is_known(&format!("group.{name}")), "expected a `Periodic` for {name}");
-            periods += 1;
-        }
-    }
-    assert!(periods > Periodic::CONFIGS.len(), "expected to find the configs, found {periods}");
+    let sections = Section::ALL.into_iter().chain([Section::Stream, Section::ShareGroup, Section::Mirror]);
+    let configs = sections.flat_map(|section| LANGUAGE.configs.of(section));
+    let mut periods: BTreeSet<&str> =
+        configs.filter(|config| config.effect == Effect::Modelled).map(|config| config.name).collect();
+    periods.retain(|name| ENDINGS.iter().any(|ending| name.ends_with(ending)));
+    periods.retain(|name| !NOT_PERIODIC.iter().any(|ending| name.ends_with(ending)));
+    assert!(periods.contains("broker.heartbeat.interval.ms"), "expected to find the configs in {periods:?}");
+    // MirrorMaker passes these on to its clients, whose own configs are in the set.
+    periods.retain(|name| {
+        !name.ends_with("consumer.metadata.max.age.ms") && !name.ends_with("producer.metadata.max.age.ms")
+    });
+    // A group's own config has the name of the broker's, without `group.`.
+    periods.retain(|name| {
+        !Periodic::CONFIGS.iter().any(|known| known == name || known.strip_prefix("group.") == Some(name))
+    });
+    assert_eq!(periods, BTreeSet::new(), "expected a `Periodic` for each of these configs");
 }
