@@ -55,9 +55,8 @@ impl Row {
         let mut row = Row::new("  ", tone, text);
         for (number, (cell, width)) in (1..).zip(cells) {
             let limit = if number == cells.len() { *width } else { usize::MAX };
-            for (offset, line) in wrap(&printable(cell), limit, limit.saturating_sub(2)).iter().enumerate() {
-                let position = row.indent + if offset == 0 { 0 } else { 2 };
-                row.first_free = place(&mut row.head, row.first_free + offset, position, line) - offset;
+            for (offset, line) in wrap(&printable(cell), limit, "  ").iter().enumerate() {
+                row.first_free = place(&mut row.head, row.first_free + offset, row.indent, line) - offset;
             }
             row.indent += width + 2;
         }
@@ -74,9 +73,7 @@ impl Row {
     fn lines(&self, mut index: usize, indent: usize, width: usize) -> Vec<String> {
         let mut lines = self.head.clone();
         let columns_left = width.saturating_sub(indent);
-        for line in
-            wrap(&printable(&self.text), columns_left, columns_left).iter().filter(|line| !line.is_empty())
-        {
+        for line in wrap(&printable(&self.text), columns_left, "").iter().filter(|line| !line.is_empty()) {
             // A long config name starts further left.
             let position = indent.min(width.saturating_sub(columns(line)).max(BELOW));
             index = place(&mut lines, index, position, line) + 1;

@@ -1,5 +1,9 @@
 //! Text layout for the terminal: width, colours, wrapping and columns.
 
+use std::borrow::Cow;
+
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
+
 /// The output settings. The caller supplies them; this crate never inspects the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Style {
@@ -70,7 +74,7 @@ impl Style {
         let width = self.width.saturating_sub(indent).max(24);
         let pad = " ".repeat(indent);
         let mut out = String::new();
-        for (index, line) in wrap(&printable(text), width, width).iter().enumerate() {
+        for (index, line) in wrap(&printable(text), width, "").iter().enumerate() {
             out.push_str(if index == 0 { first } else { &pad });
             out.push_str(&self.paint(tone, line));
             out.push('\n');
@@ -93,9 +97,9 @@ pub(super) fn printable(text: &str) -> String {
     text.chars().map(visible).collect()
 }
 
-/// Returns the width of `text`, counting one column per character. A wide character only misaligns its row.
+/// Returns the number of columns that `text` takes on a screen.
 pub(super) fn columns(text: &str) -> usize {
-    text.chars().count()
+    textwrap::core::display_width(text)
 }
 
 /// Left-aligns `text` in `width` columns.
@@ -125,22 +129,16 @@ pub fn list(items: &[&str]) -> String {
     }
 }
 
-/// Wraps `text` at spaces into a line of `first` columns and further ones of `width`. A longer word gets its own
-/// line. Leading spaces, and repeated ones within a line, are preserved.
-pub(super) fn wrap(text: &str, first: usize, width: usize) -> Vec<String> {
-    let mut words = text.split(' ');
-    let mut lines = vec![words.next().unwrap_or_default().to_owned()];
-    for word in words {
-        let limit = if lines.len() == 1 { first } else { width };
-        let line = lines.last_mut().expect("`lines` is never empty");
-        if word.is_empty() || line.trim().is_empty() || columns(line) + 1 + columns(word) <= limit {
-            *line += &format!(" {word}");
-        } else {
-            line.truncate(line.trim_end().len());
-            lines.push(word.to_owned());
-        }
-    }
-    lines
+/// Wraps `text` at spaces into lines of `width` columns. Those after the first begin with `indent`. A longer word gets its
+/// own line.
+pub(super) fn wrap<'a>(text: &'a str, width: usize, indent: &str) -> Vec<Cow<'a, str>> {
+    let options = Options::new(width)
+        .subsequent_indent(indent)
+        .break_words(false)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .wrap_algorithm(WrapAlgorithm::FirstFit);
+    textwrap::wrap(text, options)
 }
 
 #[cfg(test)]
@@ -149,10 +147,17 @@ mod tests {
 
     #[test]
     fn words_wrap_and_long_words_stay_whole() {
-        assert_eq!(wrap("", 10, 10), [""]);
-        assert_eq!(wrap("one two three", 7, 7), ["one two", "three"]);
-        assert_eq!(wrap("a/very/long/path and", 5, 5), ["a/very/long/path", "and"]);
-        assert_eq!(wrap("one   two", 20, 20), ["one   two"]);
+        assert_eq!(wrap("", 10, ""), [""]);
+        assert_eq!(wrap("one two three", 7, ""), ["one two", "three"]);
+        assert_eq!(wrap("a/very/long/path and", 5, ""), ["a/very/long/path", "and"]);
+        assert_eq!(wrap("one   two", 20, ""), ["one   two"]);
+        assert_eq!(wrap("min.insync.replicas read-only", 24, "  "), ["min.insync.replicas", "  read-only"]);
+    }
+
+    #[test]
+    fn a_wide_character_takes_two_columns() {
+        assert_eq!(left("注文", 6), "注文  ");
+        assert_eq!(wrap("注文 注文", 8, ""), ["注文", "注文"]);
     }
 
     #[test]
