@@ -16,8 +16,8 @@ pub(super) struct Source {
     pub topic: String,
     pub partitions: Option<usize>,
     pub replication_factor: Option<usize>,
-    /// The lines of a `[[producer]]` that make its keys and values fit the declared columns.
-    pub records: String,
+    /// The keys of a `[[producer]]` that make its records fit the declared columns.
+    pub records: toml_edit::Table,
 }
 
 impl ClusterDescription {

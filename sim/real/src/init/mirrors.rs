@@ -67,10 +67,11 @@ impl ClusterDescription {
         // At most half of the scenario's time limit.
         let at = (first_sync.as_secs() + 40).min(1_800);
         let loss = vec![
-            format!(r#"at = "{at}s", lose_site = "{from}""#),
-            format!(r#"at = "{}s", failover = {{ to = "{to}" }}"#, at + 10),
+            inline! { "at" = format!("{at}s"), "lose_site" = from },
+            inline! { "at" = format!("{}s", at + 10), "failover" = inline! { "to" = to } },
         ];
-        let planned = vec![format!(r#"at = "{at}s", failover = {{ to = "{to}", planned = true }}"#)];
+        let planned =
+            vec![inline! { "at" = format!("{at}s"), "failover" = inline! { "to" = to, "planned" = true } }];
         vec![
             FaultVariant {
                 name: "site-loss",

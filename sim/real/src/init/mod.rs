@@ -22,6 +22,13 @@
 //! *Invariant:* a config's value is written or printed only if the simulator models the config, or Kafka defines
 //! it as a number, a boolean or one of some words. Secrets therefore never are. A SQL script is copied as it is.
 
+/// Builds an inline table of TOML: `inline! { "at" = "10s", "crash" = target }`.
+macro_rules! inline {
+    ($($key:literal = $value:expr),* $(,)?) => {
+        toml_edit::InlineTable::from_iter([$(($key, toml_edit::Value::from($value))),*])
+    };
+}
+
 mod application;
 mod assumptions;
 mod cluster;

@@ -4,6 +4,7 @@
 
 use broker::config::BrokerConfig;
 use plan::MetadataQuorum;
+use toml_edit::InlineTable;
 
 use super::ClusterDescription;
 use super::write::sanitize;
@@ -15,8 +16,8 @@ pub struct FaultVariant {
     pub name: &'static str,
     /// The title shown to the user, such as "What if a whole rack loses power?".
     pub title: &'static str,
-    /// The variant's faults, each as the contents of a TOML inline table.
-    pub(super) faults: Vec<String>,
+    /// The variant's faults.
+    pub(super) faults: Vec<InlineTable>,
 }
 
 /// Returns the fault variants of the scenario that `init` generates for a real cluster. Their times are
@@ -33,13 +34,12 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
     let topic = &description.topics[0];
     let leader = format!("leader({}/0)", topic.name);
     let crash = |at: usize, target: &str, mode: &str| {
-        format!(r#"at = "{at}s", crash = {{ target = "{target}", mode = "{mode}" }}, for = "{down}s""#)
+        let crash = inline! { "target" = target, "mode" = mode };
+        inline! { "at" = format!("{at}s"), "crash" = crash, "for" = format!("{down}s") }
     };
     let isolate_then_crash = |time: usize, mode| {
-        let isolation = format!(
-            r#"at = "10s", partition = {{ isolate = "{leader}", from = "brokers", links = "replication" }}, for = "{}s""#,
-            time + 1
-        );
+        let partition = inline! { "isolate" = &leader, "from" = "brokers", "links" = "replication" };
+        let isolation = inline! { "at" = "10s", "partition" = partition, "for" = format!("{}s", time + 1) };
         let mut faults = Vec::new();
         if topic.replication_factor > Some(1) {
             faults.push(isolation);
@@ -54,7 +54,7 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
             None => ("What if all brokers lose power at once?", "brokers".to_owned()),
         };
     let migration = if description.uses_zookeeper {
-        let fault = r#"at = "10s", migrate = "finalized""#.to_owned();
+        let fault = inline! { "at" = "10s", "migrate" = "finalized" };
         Some(("migration", "Does the migration to KRaft affect clients?", vec![fault]))
     } else {
         None
@@ -91,26 +91,31 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
 }
 
 /// Returns the faults of a rolling restart, in which a broker with ephemeral storage loses its disk.
-fn rolling_restart(description: &ClusterDescription) -> Vec<String> {
+fn rolling_restart(description: &ClusterDescription) -> Vec<InlineTable> {
     if !description.brokers.values().any(|broker| broker.is_ephemeral) {
-        return vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()];
+        return vec![inline! { "at" = "10s", "rolling_restart" = inline! { "target" = "brokers" } }];
     }
     let mut faults = Vec::new();
-    let mut trigger = r#"at = "10s""#.to_owned();
+    let mut trigger = inline! { "at" = "10s" };
     for (n, id) in
         in_scenario_order(description.brokers.keys().copied(), &description.voters).iter().enumerate()
     {
         let broker = format!("broker({n})");
-        faults.push(format!(r#"id = "stop-{n}", {trigger}, shutdown = "{broker}""#));
-        trigger = format!(r#"after = "stop-{n}", when = "state({broker}) == down""#);
+        faults.push(step(format!("stop-{n}"), trigger, inline! { "shutdown" = &broker }));
+        trigger = inline! { "after" = format!("stop-{n}"), "when" = format!("state({broker}) == down") };
         if description.brokers[id].is_ephemeral {
-            faults.push(format!(
-                r#"id = "wipe-{n}", {trigger}, crash = {{ target = "{broker}", mode = "wipe" }}"#
-            ));
-            trigger = format!(r#"after = "wipe-{n}""#);
+            let crash = inline! { "target" = &broker, "mode" = "wipe" };
+            faults.push(step(format!("wipe-{n}"), trigger, inline! { "crash" = crash }));
+            trigger = inline! { "after" = format!("wipe-{n}") };
         }
-        faults.push(format!(r#"id = "start-{n}", {trigger}, restart = "{broker}""#));
-        trigger = format!(r#"after = "start-{n}", when = "state({broker}) == running && all_isr_full""#);
+        faults.push(step(format!("start-{n}"), trigger, inline! { "restart" = &broker }));
+        let is_ready = format!("state({broker}) == running && all_isr_full");
+        trigger = inline! { "after" = format!("start-{n}"), "when" = is_ready };
     }
     faults
+}
+
+/// Returns a fault with an id, which a later one can follow.
+fn step(id: String, trigger: InlineTable, action: InlineTable) -> InlineTable {
+    inline! { "id" = id }.into_iter().chain(trigger).chain(action).collect()
 }

@@ -3,42 +3,49 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use scenarios::model::ConfigMap;
-use serde_json::json;
+use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, Value, value};
 
 use super::application::Application;
+use super::description::{Group, Producer, Topic};
 use super::mirrors::Flow;
-use super::{ClusterDescription, fault_variants};
+use super::{ClusterDescription, FaultVariant, fault_variants};
 use crate::remote::in_scenario_order;
 
 /// Returns the text of a scenario file that models the described real cluster.
 pub fn scenario(description: &ClusterDescription, name: &str) -> String {
     let ids = in_scenario_order(description.brokers.keys().copied(), &description.voters);
-    let mut out =
+    let mut heading =
         "# Written by `kafkasim init`. The scenario has no faults; each variant adds a failure.\n".to_owned();
-    out.extend(description.remarks().iter().map(|remark| format!("# - {remark}\n")));
-    out += &format!("format = 1\nname = \"{}\"\ntime_limit = \"1h\"\n", sanitize(name));
-    out += "# The variant slow-followers deliberately keeps the followers in the ISR.\n";
-    out += "allow = [\"partition_shorter_than_lag\"]\n";
-    let headers =
-        description.cluster_names().into_iter().map(|name| format!("[[cluster]]\nname = \"{name}\""));
-    let single_header = if description.flows.is_empty() { Some("[cluster]".to_owned()) } else { None };
-    for header in headers.chain(single_header) {
-        out += &cluster(&header, description, &ids);
+    heading.extend(description.remarks().iter().map(|remark| format!("# - {remark}\n")));
+    let mut file = DocumentMut::new();
+    file.decor_mut().set_prefix(heading);
+    file["format"] = value(1);
+    file["name"] = value(sanitize(name));
+    file["time_limit"] = value("1h");
+    file["allow"] = value(Array::from_iter(["partition_shorter_than_lag"]));
+    if let Some(mut key) = file.key_mut("allow") {
+        key.leaf_decor_mut()
+            .set_prefix("# The variant slow-followers deliberately keeps the followers in the ISR.\n");
     }
-    for Flow { from, to, values, .. } in &description.flows {
-        out += &format!("\n[[mirror]]\nfrom = \"{from}\"\nto = \"{to}\"\n");
-        out += table("mirror.config", values).trim_start();
+    file["cluster"] = if description.flows.is_empty() {
+        cluster(None, description, &ids).into()
+    } else {
+        tables(description.cluster_names().into_iter().map(|name| cluster(Some(name), description, &ids)))
+    };
+    file["mirror"] = tables(description.flows.iter().map(mirror));
+    file["broker"] = brokers(description, &ids).into();
+    if !description.is_combined() {
+        file["controller"] = without_header("config", config(&description.controller)).into();
     }
-    out += &(node_configs(description, &ids) + &topics(description, &ids) + &clients(description));
-    out.extend(description.application.as_ref().map(stream));
-    for variant in fault_variants(description) {
-        let faults: String = variant.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();
-        out += &format!(
-            "\n# {}\n[[variant]]\nname = \"{}\"\nset.fault = [\n{faults}]\n",
-            variant.title, variant.name
-        );
-    }
-    out
+    file["topic"] = tables(description.topics.iter().map(|described| topic(described, &ids)));
+    file["producer"] = tables(description.producers.iter().map(|described| producer(described, description)));
+    file["consumer"] = tables(description.consumers.iter().map(|configs| consumer(configs, description)));
+    let mut taken = BTreeSet::new();
+    file["group"] =
+        tables(description.groups.iter().map(|described| group(described, &mut taken, description)));
+    file["stream"] = tables(description.application.iter().map(stream));
+    file["variant"] = tables(fault_variants(description).into_iter().map(variant));
+    file.to_string()
 }
 
 /// Sanitises a name so that it can be used in targets and `--set` paths.
@@ -46,134 +53,186 @@ pub(super) fn sanitize(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c), "-")
 }
 
-/// Formats a TOML table, or nothing if there are no settings. A name that is a prefix of another is quoted,
-/// because it cannot be a dotted key. If it is a single word, quotes change nothing, so the other gets them too.
-fn table(title: &str, settings: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> String {
-    let settings: ConfigMap =
-        settings.into_iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-    let lines = settings.iter().map(|(name, value)| {
-        let is_prefix = settings.keys().any(|other| other.starts_with(&format!("{name}.")));
-        let extends_word = name.split_once('.').is_some_and(|(word, _)| settings.contains_key(word));
-        let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value)
-            || value.parse::<bool>().is_ok();
-        let quoted =
-            |text: &String, is_quoted| if is_quoted { json!(text).to_string() } else { text.clone() };
-        format!("{} = {}\n", quoted(name, is_prefix || extends_word), quoted(value, !is_bare))
-    });
-    if settings.is_empty() { String::new() } else { format!("\n[{title}]\n{}", lines.collect::<String>()) }
+fn tables(all: impl Iterator<Item = Table>) -> Item {
+    ArrayOfTables::from_iter(all).into()
 }
 
-fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> String {
-    let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
-    let mode = if description.is_combined() && !description.uses_zookeeper { "combined" } else { "isolated" };
-    let mut out = format!("\n{header}\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
-    out += &if description.uses_zookeeper {
-        format!("coordination = \"zookeeper\"\nzookeepers = {}\n", description.hints.controllers)
+/// Returns a table that only holds another one.
+fn without_header(key: &str, inner: Item) -> Table {
+    let mut table = Table::new();
+    table.set_implicit(true);
+    table[key] = inner;
+    table
+}
+
+fn commented(item: impl Into<Value>, comment: &str) -> Item {
+    value(item.into().decorated(" ", format!("  # {comment}")))
+}
+
+fn numbers(all: impl IntoIterator<Item = usize>) -> Array {
+    all.into_iter().map(|number| number as i64).collect()
+}
+
+/// Sets a value under a dotted key with these parts.
+pub(super) fn set_dotted(table: &mut Table, parts: &[&str], item: Value) {
+    let [first, rest @ ..] = parts else { return };
+    if rest.is_empty() {
+        table[first] = value(item);
+    } else if let Item::Table(inner) = table.entry(first).or_insert(Table::new().into()) {
+        inner.set_dotted(true);
+        set_dotted(inner, rest, item);
+    }
+}
+
+/// Returns a table of configs, or nothing if there are none. A name that is a prefix of another is quoted, because it
+/// cannot be a dotted key. If it is a single word, quotes change nothing, so the other gets them too.
+fn config(settings: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Item {
+    let settings: ConfigMap =
+        settings.into_iter().map(|(name, text)| (name.to_string(), text.to_string())).collect();
+    let mut table = Table::new();
+    for (name, text) in &settings {
+        let is_prefix = settings.keys().any(|other| other.starts_with(&format!("{name}.")));
+        let extends_word = name.split_once('.').is_some_and(|(word, _)| settings.contains_key(word));
+        let parts: Vec<&str> = if is_prefix || extends_word { vec![name] } else { name.split('.').collect() };
+        let number = text.parse::<i64>().ok().filter(|number| number.to_string() == *text).map(Value::from);
+        let flag = text.parse::<bool>().ok().map(Value::from);
+        set_dotted(&mut table, &parts, number.or(flag).unwrap_or_else(|| text.into()));
+    }
+    if table.is_empty() { Item::None } else { table.into() }
+}
+
+/// Adds a table of configs directly below the other keys of its owner.
+fn with_config(mut owner: Table, mut configs: Item) -> Table {
+    if let Some(table) = configs.as_table_mut() {
+        table.decor_mut().set_prefix("");
+    }
+    owner["config"] = configs;
+    owner
+}
+
+fn cluster(name: Option<&str>, description: &ClusterDescription, ids: &[i32]) -> Table {
+    let mut table = Table::new();
+    table.extend(name.map(|name| ("name", name)));
+    table["brokers"] = commented(ids.len() as i64, &format!("counted from 0; their node.id: {ids:?}"));
+    if description.uses_zookeeper {
+        table["coordination"] = value("zookeeper");
+        table["zookeepers"] = value(description.hints.controllers as i64);
     } else {
-        format!("controllers = {}\n", description.voters.len())
-    };
-    out += &format!("release = \"{}\"\n", description.release);
-    out += &format!("mode = \"{mode}\"\n");
+        table["controllers"] = value(description.voters.len() as i64);
+    }
+    table["release"] = value(description.release.to_string());
+    let is_combined = description.is_combined() && !description.uses_zookeeper;
+    table["mode"] = value(if is_combined { "combined" } else { "isolated" });
     let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (number, broker) in brokers() {
-        if let Some(rack) = &broker.rack {
+    for (number, id) in ids.iter().enumerate() {
+        if let Some(rack) = &description.brokers[id].rack {
             racks.entry(sanitize(rack)).or_default().push(number);
         }
     }
-    out.extend(racks.iter().map(|(rack, numbers)| format!("racks.{rack} = {numbers:?}\n")));
-    for (rack, numbers) in &description.controller_racks {
-        out += &format!("controller_racks.{rack} = {numbers:?}\n");
-    }
-    out + &table("cluster.features", &description.features)
-}
-
-fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
-    let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
-    let is_common = |(name, value): &(&String, &String)| {
-        brokers().all(|(_, broker)| broker.config.get(*name) == Some(*value))
-    };
-    let mut out =
-        table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
-    for (number, broker) in brokers() {
-        let overrides =
-            table("broker.override.config", broker.config.iter().filter(|entry| !is_common(entry)));
-        if !overrides.is_empty() {
-            out += &format!("\n[[broker.override]]\nbrokers = [{number}]{overrides}");
+    for (key, racks) in [("racks", &racks), ("controller_racks", &description.controller_racks)] {
+        for (rack, members) in racks {
+            set_dotted(&mut table, &[key, rack], numbers(members.iter().copied()).into());
         }
     }
-    if !description.is_combined() {
-        out += &table("controller.config", &description.controller);
-    }
-    out
+    table["features"] = config(&description.features);
+    table
 }
 
-fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
-    let numbers = |replicas: &Vec<i32>| {
-        replicas.iter().filter_map(|id| ids.iter().position(|broker_id| broker_id == id)).collect::<Vec<_>>()
-    };
-    let mut out = String::new();
-    for topic in &description.topics {
-        out += &format!("\n[[topic]]\nname = {}\n", json!(topic.name));
-        if topic.assignment.is_empty() {
-            out.extend(topic.partitions.map(|count| format!("partitions = {count}\n")));
-            out.extend(topic.replication_factor.map(|count| format!("replication_factor = {count}\n")));
-        } else {
-            out += &format!("assignment = {:?}\n", topic.assignment.iter().map(numbers).collect::<Vec<_>>());
-        }
-        out += table("topic.config", &topic.config).trim_start();
-    }
-    out
+fn mirror(Flow { from, to, values, .. }: &Flow) -> Table {
+    with_config(Table::from_iter([("from", from), ("to", to)]), config(values))
 }
 
-fn stream(Application { name, sql, .. }: &Application) -> String {
-    let sql = sql.replace("\r\n", "\n");
-    let is_literal = !sql.contains("'''") && !sql.contains(|c: char| c.is_control() && !"\n\t".contains(c));
-    let sql = if is_literal { format!("'''\n{}\n'''", sql.trim_end()) } else { json!(sql).to_string() };
-    format!(
-        "\n[[stream]]\nname = \"{name}\"\ninstances = 2\n\
-         config.processing.guarantee = \"at_least_once\"  # or \"exactly_once_v2\"\nsql = {sql}\n"
+/// Returns the configs that all brokers have, and the other ones of each broker.
+fn brokers(description: &ClusterDescription, ids: &[i32]) -> Table {
+    let brokers = || ids.iter().map(|id| &description.brokers[id]);
+    let is_common =
+        |(name, text): &(&String, &String)| brokers().all(|broker| broker.config.get(*name) == Some(*text));
+    let mut table =
+        without_header("config", config(brokers().take(1).flat_map(|first| &first.config).filter(is_common)));
+    let overrides = brokers().enumerate().filter_map(|(number, broker)| {
+        let own = config(broker.config.iter().filter(|entry| !is_common(entry)));
+        own.is_table().then(|| with_config(Table::from_iter([("brokers", numbers([number]))]), own))
+    });
+    table["override"] = tables(overrides);
+    table
+}
+
+fn topic(topic: &Topic, ids: &[i32]) -> Table {
+    let mut table = Table::from_iter([("name", &topic.name)]);
+    if topic.assignment.is_empty() {
+        table.extend(topic.partitions.map(|count| ("partitions", count as i64)));
+        table.extend(topic.replication_factor.map(|count| ("replication_factor", count as i64)));
+    } else {
+        let number = |id: &i32| ids.iter().position(|broker_id| broker_id == id);
+        let replicas = topic.assignment.iter().map(|replicas| numbers(replicas.iter().filter_map(number)));
+        table["assignment"] = value(Array::from_iter(replicas));
+    }
+    with_config(table, config(&topic.config))
+}
+
+fn producer(producer: &Producer, description: &ClusterDescription) -> Table {
+    let written = description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
+    let topic = &written.unwrap_or(&description.topics[0]).name;
+    let mut table = Table::from_iter([("topic", topic)]);
+    if let Some(source) = description.source(topic) {
+        table["rate"] = value("5/s");
+        table.extend(source.records.clone());
+    } else {
+        table["rate"] = value("50/s");
+        // With keys, every partition receives records continuously.
+        table["keys"] = value(inline! { "dist" = "uniform", "n" = 1_000 });
+    }
+    table.extend(producer.is_librdkafka.then_some(("client", "librdkafka")));
+    with_config(table, config(&producer.config))
+}
+
+fn reader_config(configs: &ConfigMap) -> Item {
+    config(
+        configs
+            .iter()
+            .map(|(name, text)| (name, if name == "client.rack" { sanitize(text) } else { text.clone() })),
     )
 }
 
-fn clients(description: &ClusterDescription) -> String {
-    let mut out = String::new();
-    let topic = json!(description.topics[0].name);
-    let of_reader = |title, config: &ConfigMap| {
-        let settings = config
-            .iter()
-            .map(|(name, value)| (name, if name == "client.rack" { sanitize(value) } else { value.clone() }));
-        table(title, settings).trim_start().to_owned()
-    };
-    let library = |is_librdkafka: bool| if is_librdkafka { "client = \"librdkafka\"\n" } else { "" };
-    for producer in &description.producers {
-        let written_topic =
-            description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
-        let topic = &written_topic.unwrap_or(&description.topics[0]).name;
-        // With keys, every partition receives records continuously.
-        let plain = "rate = \"50/s\"\nkeys = { dist = \"uniform\", n = 1000 }\n".to_owned();
-        let records =
-            description.source(topic).map_or(plain, |source| format!("rate = \"5/s\"\n{}", source.records));
-        out += &format!("\n[[producer]]\ntopic = {}\n{records}", json!(topic));
-        out += library(producer.is_librdkafka);
-        out += table("producer.config", &producer.config).trim_start();
+fn consumer(configs: &ConfigMap, description: &ClusterDescription) -> Table {
+    with_config(Table::from_iter([("topic", &description.topics[0].name)]), reader_config(configs))
+}
+
+/// Returns the table of a group, with an id that is not yet `taken`.
+fn group(group: &Group, taken: &mut BTreeSet<String>, description: &ClusterDescription) -> Table {
+    let mut id = sanitize(&group.id);
+    while !taken.insert(id.clone()) {
+        id.push('_');
     }
-    for config in &description.consumers {
-        out += &format!("\n[[consumer]]\ntopic = {topic}\n{}", of_reader("consumer.config", config));
+    let mut table = Table::from_iter([("id", id)]);
+    table["members"] = value(group.members.max(1) as i64);
+    table["static"] = value(group.is_static);
+    table["has_offsets"] = commented(true, "false: a new group");
+    table.extend(group.is_librdkafka.then_some(("client", "librdkafka")));
+    let first = group.topics.is_empty().then_some(&description.topics[0].name);
+    table["topics"] = value(Array::from_iter(group.topics.iter().chain(first)));
+    with_config(table, reader_config(&group.config))
+}
+
+fn stream(Application { name, sql, .. }: &Application) -> Table {
+    let mut table = Table::from_iter([("name", name)]);
+    table["instances"] = value(2);
+    let guarantee = Value::from("at_least_once").decorated(" ", r#"  # or "exactly_once_v2""#);
+    set_dotted(&mut table, &["config", "processing", "guarantee"], guarantee);
+    table["sql"] = value(format!("{}\n", sql.replace("\r\n", "\n").trim_end()));
+    table
+}
+
+/// Returns the table of a variant, with its title above it and one line for each fault.
+fn variant(FaultVariant { name, title, faults }: FaultVariant) -> Table {
+    let mut lines = Array::new();
+    for fault in faults {
+        lines.push_formatted(Value::from(fault).decorated("\n  ", ""));
     }
-    let mut taken = BTreeSet::new();
-    for group in &description.groups {
-        let mut id = sanitize(&group.id);
-        while !taken.insert(id.clone()) {
-            id.push('_');
-        }
-        let topics = if group.topics.is_empty() { json!([topic]) } else { json!(group.topics) };
-        out += &format!(
-            "\n[[group]]\nid = \"{id}\"\nmembers = {}\nstatic = {}\nhas_offsets = true  # false: a new group\n",
-            group.members.max(1),
-            group.is_static
-        );
-        out += library(group.is_librdkafka);
-        out += &format!("topics = {topics}\n{}", of_reader("group.config", &group.config));
-    }
-    out
+    lines.set_trailing_comma(true);
+    lines.set_trailing("\n");
+    let mut table = Table::from_iter([("name", name)]);
+    table.decor_mut().set_prefix(format!("\n# {title}\n"));
+    set_dotted(&mut table, &["set", "fault"], lines.into());
+    table
 }

@@ -5,9 +5,10 @@ use std::path::Path;
 use serde_json::json;
 use streams::format::{Encoding, Schema};
 use streams::{Column, Script, Type};
+use toml_edit::{Array, InlineTable, Table, Value};
 
 use crate::init::application::{Application, Source};
-use crate::init::write::sanitize;
+use crate::init::write::{sanitize, set_dotted};
 use crate::init::{ClusterDescription, FileError};
 
 /// The number of keys. Strings and integers in values are keys too, so that joins find matches.
@@ -62,8 +63,8 @@ fn sources(script: &Script) -> Result<Vec<Source>, FileError> {
         .collect()
 }
 
-/// Returns the lines of a `[[producer]]` whose records fit a schema, or what a producer cannot write.
-fn producer_settings(schema: &Schema) -> Result<String, &'static str> {
+/// Returns the keys of a `[[producer]]` whose records fit a schema, or what a producer cannot write.
+fn producer_settings(schema: &Schema) -> Result<Table, &'static str> {
     if !schema.value_encoding.is_object() {
         return Err("values that are not JSON objects");
     }
@@ -72,13 +73,13 @@ fn producer_settings(schema: &Schema) -> Result<String, &'static str> {
         Some(column) => Some(column.index.checked_sub(schema.keys.len()).ok_or("a TIMESTAMP in the key")?),
         None => None,
     };
-    let mut lines = format!("keys = {{ dist = \"uniform\", n = {KEYS} }}\n");
-    lines.extend(key_format(schema)?.map(|format| format!("key_format = {}\n", json!(format))));
+    let mut table = Table::from_iter([("keys", inline! { "dist" = "uniform", "n" = i64::from(KEYS) })]);
+    table.extend(key_format(schema)?.map(|format| ("key_format", format)));
     for (index, Column { name, kind }) in schema.values.iter().enumerate() {
         let field = if time_column == Some(index) { values(&Type::Timestamp) } else { values(kind) };
-        lines += &format!("values.{} = {field}\n", toml_key(name));
+        set_dotted(&mut table, &["values", name], field);
     }
-    Ok(lines)
+    Ok(table)
 }
 
 /// Returns the `key_format` that the key columns need, or `None` if the default fits.
@@ -109,34 +110,28 @@ fn key_format(schema: &Schema) -> Result<Option<String>, &'static str> {
 }
 
 /// Returns a field of a producer's `values` for a column.
-fn values(kind: &Type) -> String {
+fn values(kind: &Type) -> Value {
     match kind {
-        Type::Int | Type::Bigint => format!("{{ uniform = [0, {}] }}", KEYS - 1),
-        Type::Timestamp => "{ record = \"timestamp\" }".to_owned(),
-        Type::Boolean => "[true, false]".to_owned(),
-        _ => format!("[{}]", (0..SAMPLES).map(|digit| sample(kind, digit)).collect::<Vec<_>>().join(", ")),
+        Type::Int | Type::Bigint => inline! { "uniform" = Array::from_iter([0, i64::from(KEYS - 1)]) }.into(),
+        Type::Timestamp => inline! { "record" = "timestamp" }.into(),
+        Type::Boolean => Value::from_iter([true, false]),
+        _ => (0..SAMPLES).map(|digit| sample(kind, digit)).collect(),
     }
 }
 
-/// Returns a TOML value of a type that is made from a digit.
-fn sample(kind: &Type, digit: u32) -> String {
+/// Returns a value of a type that is made from a digit.
+fn sample(kind: &Type, digit: u32) -> Value {
     match kind {
-        Type::Boolean => digit.is_multiple_of(2).to_string(),
-        Type::Decimal { scale: 1.., .. } => format!("0.{digit}"),
-        Type::Double => format!("{digit}.5"),
-        Type::String => format!("\"k{digit}\""),
-        Type::Bytes => format!("\"AAA{digit}\""),
-        Type::Array(element) => format!("[{}]", sample(element, digit)),
-        Type::Map(_, value) => format!("{{ k{digit} = {} }}", sample(value, digit)),
+        Type::Boolean => digit.is_multiple_of(2).into(),
+        Type::Decimal { scale: 1.., .. } => (f64::from(digit) / 10.0).into(),
+        Type::Double => (f64::from(digit) + 0.5).into(),
+        Type::String => format!("k{digit}").into(),
+        Type::Bytes => format!("AAA{digit}").into(),
+        Type::Array(element) => Value::from_iter([sample(element, digit)]),
+        Type::Map(_, value) => InlineTable::from_iter([(format!("k{digit}"), sample(value, digit))]).into(),
         Type::Struct(fields) => {
-            let field =
-                |column: &Column| format!("{} = {}", toml_key(&column.name), sample(&column.kind, digit));
-            format!("{{ {} }}", fields.iter().map(field).collect::<Vec<_>>().join(", "))
+            fields.iter().map(|column| (&*column.name, sample(&column.kind, digit))).collect()
         }
-        _ => digit.to_string(),
+        _ => i64::from(digit).into(),
     }
-}
-
-fn toml_key(name: &str) -> String {
-    if !name.is_empty() && sanitize(name) == name { name.to_owned() } else { json!(name).to_string() }
 }
