@@ -82,4 +82,4 @@ pub use simulate::{
 };
 pub use statistics::RunStats;
 pub use strategy::{PlanUpdate, RunState, SearchStrategy};
-pub use verdict::{Conclusion, Evidence, check_run, exit_code, worst_exit_code};
+pub use verdict::{Conclusion, Evidence, INTERNAL, NONDETERMINISM, check_run, exit_code, worst_exit_code};

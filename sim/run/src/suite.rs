@@ -31,6 +31,27 @@ pub fn run<T: Send>(
     parallel_map(plans.len(), options.workers, options.interrupted, work)
 }
 
+/// Like [`parallel_map`], but starts no further call after one has failed.
+///
+/// # Errors
+///
+/// Returns the error with the lowest index.
+pub fn try_parallel_map<T: Send, E: Send>(
+    count: usize,
+    workers: usize,
+    interrupted: &AtomicBool,
+    work: impl Fn(usize) -> Result<T, E> + Sync,
+) -> Result<Vec<Option<T>>, E> {
+    let has_failed = AtomicBool::new(false);
+    let results = parallel_map(count, workers, interrupted, |index| {
+        if has_failed.load(Ordering::Relaxed) {
+            return None;
+        }
+        Some(work(index).inspect_err(|_| has_failed.store(true, Ordering::Relaxed)))
+    });
+    results.into_iter().map(|result| result.flatten().transpose()).collect()
+}
+
 /// Calls `work` once for each index on `workers` threads, and returns the results in index order. A result is
 /// `None` if an interruption prevented the call.
 pub fn parallel_map<T: Send>(

@@ -62,9 +62,9 @@ impl Conclusion {
 }
 
 /// Exit code for an internal error, or a panic that was not raised by an invariant.
-const INTERNAL: u8 = 70;
+pub const INTERNAL: u8 = 70;
 /// Exit code for two runs of one plan that differ.
-const NONDETERMINISM: u8 = 3;
+pub const NONDETERMINISM: u8 = 3;
 /// Exit code for an unexpected verdict.
 const UNEXPECTED: u8 = 1;
 /// Exit code for an inconclusive run.

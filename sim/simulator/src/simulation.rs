@@ -1,10 +1,12 @@
 //! One finished run of a scenario.
 
+use checks::Harm;
 use plan::seed::Seed;
 use plan::{Plan, PlanError};
 use reports::Report;
-use run::{RunOptions, RunOutcome, RunSetup, simulate_and_explain};
+use run::{RunOptions, RunOutcome, RunSetup, determinism, simulate_and_explain};
 
+use crate::integrity::{verify_consistency, verify_determinism};
 use crate::report::{ScenarioSource, Suggestion, report_with_suggestions};
 
 /// A finished run, with its report.
@@ -31,7 +33,19 @@ impl Simulation {
     /// Runs a plan of the scenario `source`. A run with a violation or a loss is repeated, to find the events that led to it.
     pub fn of_plan(source: &ScenarioSource, plan: &Plan, options: RunOptions) -> Simulation {
         let outcome = simulate_and_explain(plan, &RunSetup::kafka(), options);
-        let (report, suggestions) = report_with_suggestions(&outcome, source);
+        let (mut report, suggestions) = report_with_suggestions(&outcome, source);
+        verify_consistency(&mut report);
         Simulation { report, suggestions, outcome }
+    }
+
+    /// Runs a plan twice more. If the runs differ, the report gets exit code 3 and the warning that this returns.
+    pub fn check_determinism(&mut self, options: RunOptions) -> Option<String> {
+        let others = determinism::check(&self.outcome.plan, &RunSetup::kafka(), options);
+        verify_determinism(&mut self.report, &self.outcome.fingerprint, others)
+    }
+
+    /// Returns each harm with its subject, records, time and cause, in the order of the report's `anomalies`.
+    pub fn harms(&self) -> &[Harm] {
+        &self.outcome.harms
     }
 }

@@ -5,15 +5,17 @@
 use std::cmp::Reverse;
 use std::sync::atomic::AtomicBool;
 
-use plan::Plan;
+use plan::seed::Seed;
+use plan::{Plan, PlanError};
 use reports::model::rank;
 use reports::model::{ItemKind, MAX_SEEDS, Report, ResultKind, SeedResult, SuiteItem, Verdict};
 use reports::render::effects::worst_harm;
 use run::planned_length;
-use run::suite::parallel_map;
+use run::suite::{parallel_map, try_parallel_map};
 
 use crate::report::RerunEvent;
 use crate::suite::{self, SuiteHeader};
+use crate::{ScenarioSource, Simulation};
 
 /// The most seeds in a round, for each one that has run. An early seed can be much shorter than the others.
 const GROWTH: u64 = 3;
@@ -27,6 +29,31 @@ pub struct SeedRun {
     pub item: SuiteItem,
     /// Its report, with untested changes.
     pub report: Report,
+}
+
+impl SeedRun {
+    /// Runs a scenario with a seed. No report is written, so the summary has no digest.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the values that the seed selects give no valid plan.
+    pub fn of_seed(source: &ScenarioSource, seed: u64) -> Result<SeedRun, PlanError> {
+        let Simulation { report, outcome, .. } = Simulation::of_seed(source, seed)?;
+        Ok(SeedRun { item: suite::item(&source.parsed, &outcome, &report, String::new()), report })
+    }
+}
+
+/// Runs the seeds that `kafkasim run` tries for a scenario without a seed, and returns the [`worst_report`].
+///
+/// # Errors
+///
+/// Fails if the values that a seed selects give no valid plan.
+pub fn run(source: &ScenarioSource, workers: usize) -> Result<Report, PlanError> {
+    let cancelled = &AtomicBool::new(false);
+    let seeds =
+        FurtherSeeds { event_budget: FurtherSeeds::EVENT_BUDGET, workers, on_progress: &drop, cancelled };
+    let first = Plan::build(&source.parsed, Seed(source.default_seed()))?;
+    Ok(worst_report(&seeds.run_from(&first, |seed| SeedRun::of_seed(source, seed))?))
 }
 
 /// The runs of the seeds that follow a first one.
@@ -44,6 +71,21 @@ pub struct FurtherSeeds<'a> {
 impl FurtherSeeds<'_> {
     /// The budget of `run` and `ui`: about half a CPU-minute.
     pub const EVENT_BUDGET: u64 = 6_000_000;
+
+    /// Like [`FurtherSeeds::run`], but begins with the seed of `first`. The progress counts the runs after the first round.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of the lowest seed that has one.
+    pub fn run_from<E: Send>(
+        &self,
+        first: &Plan,
+        run_seed: impl Fn(u64) -> Result<SeedRun, E> + Sync,
+    ) -> Result<Vec<SeedRun>, E> {
+        let work = |index: usize| run_seed(first.seed.0 + index as u64);
+        let runs = try_parallel_map(first_round_size(first), self.workers, self.cancelled, work)?;
+        self.run(runs.into_iter().flatten().collect(), run_seed)
+    }
 
     /// Calls `run_seed` for the seeds after those of `runs` that fit the budget. Returns all runs in the order of their
     /// seeds.
@@ -79,7 +121,7 @@ impl FurtherSeeds<'_> {
 
 /// Returns the number of seeds to begin with. A plan with few records begins with two, so that a second core is not
 /// idle while the first seed shows how long a run is.
-pub fn first_round_size(plan: &Plan) -> usize {
+fn first_round_size(plan: &Plan) -> usize {
     let length = planned_length(plan);
     let records = plan.producers.iter().map(|producer| producer.records_in(length));
     if records.fold(0, u64::saturating_add) <= FEW_RECORDS { 2 } else { 1 }

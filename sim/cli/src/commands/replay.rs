@@ -73,8 +73,8 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         samples_metrics: args.page.html.is_some(),
         ..RunOptions::default()
     };
-    let Simulation { report, outcome, .. } = Simulation::of_plan(&origin, &plan, options);
-    let mut new = batch::verify_consistency(report);
+    let Simulation { report: mut new, outcome, .. } = Simulation::of_plan(&origin, &plan, options);
+    batch::verify_consistency(&mut new);
     if args.until.is_none()
         && let Some(old) = &old
     {
@@ -136,5 +136,5 @@ fn compare(old: &Report, new: &mut Report) {
     );
     eprintln!("kafkasim: {message}");
     new.run.warnings.push(message);
-    new.exit_code = batch::worst([new.exit_code, Exit::Nondeterminism.code()]);
+    new.exit_code = run::worst_exit_code([new.exit_code, Exit::Nondeterminism.code()]);
 }

@@ -3,19 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 
 use clap::Args;
 use reports::json::Document;
 use reports::page::Recording;
 use reports::{Report, render, write};
 use run::RunOptions;
-use run::suite::parallel_map;
 use simulator::metrics::{Metrics, open_metrics};
 use simulator::remedies::Suggestion;
 use simulator::report::{Reruns, ScenarioSource};
 use simulator::suite::{SuiteHeader, keys_digest};
-use simulator::worst_seed::{FurtherSeeds, SeedRun, first_round_size, worst_report};
+use simulator::worst_seed::{FurtherSeeds, SeedRun, worst_report};
 
 use super::support::alerts::AlertArgs;
 use super::support::args::{Format, Jobs, MetricArgs, PageArgs, SeedRange, Selection};
@@ -207,17 +206,15 @@ fn worst_run(
         results.lock().expect("the lock is not poisoned").insert(seed, result);
         Ok::<_, Failure>(run)
     };
-    let count = first_round_size(&Item::new(origin, first_seed)?.plan);
-    let first = parallel_map(count, workers, batch.interrupted, |index| run_seed(first_seed + index as u64));
-    let first = first.into_iter().flatten().collect::<Result<_, _>>()?;
-    let status = Status::start();
+    // The first seed shows its own progress.
+    let status = LazyLock::new(Status::start);
     let further = FurtherSeeds {
         event_budget: FurtherSeeds::EVENT_BUDGET,
         workers,
         on_progress: &|event| status.show_rerun(event, "further seeds"),
         cancelled: batch.interrupted,
     };
-    let runs = further.run(first, run_seed)?;
+    let runs = further.run_from(&Item::new(origin, first_seed)?.plan, run_seed)?;
     drop(status);
     let report = worst_report(&runs);
     let mut results = results.into_inner().expect("the lock is not poisoned");

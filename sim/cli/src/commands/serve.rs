@@ -150,7 +150,8 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
 
 /// Builds the report of a run with real clients.
 pub(super) fn served_report(outcome: &RunOutcome, origin: &ScenarioSource) -> reports::Report {
-    let mut report = verify_consistency(report(outcome, origin));
+    let mut report = report(outcome, origin);
+    verify_consistency(&mut report);
     // Socket limits have an effect here, though not in other runs.
     let limits = broker::config::SocketLimits::ROWS;
     report

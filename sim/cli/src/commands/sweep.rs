@@ -16,7 +16,7 @@ use super::support::progress::Progress;
 use super::support::screen::Screen;
 use super::support::select::RunSelector;
 use super::support::sharding::{Conflict, RecordedScenario, Sharding};
-use super::support::{batch, interrupt, page, search_files, select, until};
+use super::support::{interrupt, page, search_files, select, until};
 use super::{Exit, Failure, Stopwatch};
 use crate::tool;
 
@@ -184,7 +184,7 @@ fn publish(
             screen.print(&(render::sweep(&report, &screen.style) + &places.concat()))?
         }
     };
-    Ok(Exit::from_code(i32::from(batch::worst(samples.iter().map(|sample| sample.exit_code)))))
+    Ok(Exit::from_code(i32::from(run::worst_exit_code(samples.iter().map(|sample| sample.exit_code)))))
 }
 
 /// Executes the runs of the grid in order until the time limit. At least one runs, unless Ctrl-C is

@@ -33,6 +33,14 @@ mod tasks;
 mod times;
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use plan::PlanError;
+use reports::SuiteReport;
+use run::suite::try_parallel_map;
+
+use crate::ScenarioSource;
+use crate::worst_seed::SeedRun;
 
 pub use assignment::{Run, ShardAssignment, build, keys_digest};
 pub use item::{INVALID_INPUT, exit_code, item, report};
@@ -41,6 +49,20 @@ pub use merge::{Merged, Shards};
 pub use previous::PreviousResults;
 pub use tasks::{ShardedCommand, TaskAssignment, TaskEntry};
 pub use times::Times;
+
+/// Runs each scenario with each seed on `workers` threads, and returns the report of the suite. It writes no files.
+///
+/// # Errors
+///
+/// Fails if the values that a seed selects give no valid plan.
+pub fn run(sources: &[ScenarioSource], seeds: &[u64], workers: usize) -> Result<SuiteReport, PlanError> {
+    let work = |index: usize| {
+        SeedRun::of_seed(&sources[index / seeds.len()], seeds[index % seeds.len()]).map(|run| run.item)
+    };
+    let items = try_parallel_map(sources.len() * seeds.len(), workers, &AtomicBool::new(false), work)?;
+    let tool = sources.first().map(|source| source.tool.clone()).unwrap_or_default();
+    Ok(report(&SuiteHeader { tool, ..SuiteHeader::default() }, true, items.into_iter().flatten().collect()))
+}
 
 /// The reason a suite cannot be run or merged.
 #[derive(Debug, thiserror::Error)]

@@ -1,15 +1,14 @@
 //! Runs plans on workers and writes each report.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use plan::Plan;
 use reports::model::{Host, Report, RunMeta};
 use reports::page::Recording;
 use reports::write;
-use run::determinism::{self, Comparison, Divergence};
-use run::{RunOptions, RunOutcome, RunSetup, suite};
+use run::{RunOptions, suite};
 use simulator::Simulation;
 use simulator::metrics::{Metrics, Naming};
 use simulator::remedies::Suggestion;
@@ -18,7 +17,7 @@ use simulator::suite::{Entry, Journal};
 
 use super::impact::Impact;
 use super::progress::Progress;
-use super::{Exit, Failure, Stopwatch, alerts, page, select};
+use super::{Failure, Stopwatch, alerts, page, select};
 use crate::alerts::AlertRules;
 
 /// One run of a batch.
@@ -44,7 +43,7 @@ impl Item {
 pub struct Batch<'a> {
     /// The options of each run.
     pub options: RunOptions,
-    /// Whether to run each plan twice first and compare the runs (`--determinism-check`).
+    /// Whether to run each plan twice more, and compare the runs (`--determinism-check`).
     pub checks_determinism: bool,
     /// The number of parallel workers.
     pub workers: usize,
@@ -87,31 +86,14 @@ impl Batch<'_> {
     pub fn run(&self, items: &[Item], keeps_reports: bool) -> Result<Vec<Option<RunResult>>, Failure> {
         self.prepare(items)?;
         let progress = Progress::start(items.len());
-        let failure = Mutex::new(None);
-        let has_failed = AtomicBool::new(false);
-        let work = |index: usize| {
-            if has_failed.load(Ordering::Relaxed) {
-                return None;
-            }
+        let results = suite::try_parallel_map(items.len(), self.workers, self.interrupted, |index| {
             let _shown = progress.begin(key(&items[index]));
-            match self.run_item(&items[index], keeps_reports) {
-                Ok(done) => {
-                    progress.done(done.entry.item.exit_code == 0);
-                    Some(done)
-                }
-                Err(error) => {
-                    has_failed.store(true, Ordering::Relaxed);
-                    failure.lock().expect("the lock is not poisoned").get_or_insert(error);
-                    None
-                }
-            }
-        };
-        let results = suite::parallel_map(items.len(), self.workers, self.interrupted, work);
+            let done = self.run_item(&items[index], keeps_reports)?;
+            progress.done(done.entry.item.exit_code == 0);
+            Ok(done)
+        });
         progress.finish();
-        match failure.into_inner().expect("the lock is not poisoned") {
-            Some(failure) => Err(failure),
-            None => Ok(results.into_iter().map(Option::flatten).collect()),
-        }
+        results
     }
 
     /// Validates the report paths and the expected alerts, and creates the output directory before anything runs.
@@ -135,7 +117,7 @@ impl Batch<'_> {
     /// Runs one item without showing progress, and writes its report.
     pub fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
         let clock = Stopwatch::start();
-        let (outcome, report, suggestions) = self.simulate(item)?;
+        let Simulation { outcome, report, suggestions } = self.simulate(item)?;
         let dir = write::run_dir(self.out, &report.run.scenario, report.run.seed)?;
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
@@ -157,31 +139,19 @@ impl Batch<'_> {
         })
     }
 
-    fn simulate(&self, item: &Item) -> Result<(RunOutcome, Report, Vec<Suggestion>), Failure> {
-        let setup = RunSetup::kafka();
+    fn simulate(&self, item: &Item) -> Result<Simulation, Failure> {
         let changed = self.alerts.map(|_| without_alerts(item.plan.clone()));
-        let plan = changed.as_ref().unwrap_or(&item.plan);
-        let comparison =
-            if self.checks_determinism { Some(determinism::check(plan, &setup, self.options)) } else { None };
-        let Simulation { mut report, suggestions, outcome } =
-            Simulation::of_plan(&item.origin, plan, self.options);
+        let mut run = Simulation::of_plan(&item.origin, changed.as_ref().unwrap_or(&item.plan), self.options);
         if let Some(rules) = self.alerts {
-            alerts::add(rules, &item.plan, &outcome, &mut report)?;
+            alerts::add(rules, &item.plan, &run.outcome, &mut run.report)?;
         }
-        let mut report = verify_consistency(report);
-        match comparison {
-            Some(Comparison::Differs(divergence)) => {
-                mark_nondeterministic(&mut report, describe(&divergence))
-            }
-            Some(Comparison::Same { fingerprint }) if fingerprint != outcome.fingerprint => {
-                mark_nondeterministic(
-                    &mut report,
-                    "the first two runs matched, but a third did not".to_owned(),
-                );
-            }
-            _ => {}
+        verify_consistency(&mut run.report);
+        if self.checks_determinism
+            && let Some(warning) = run.check_determinism(self.options)
+        {
+            eprintln!("kafkasim: {}: {warning}", run.report.key());
         }
-        Ok((outcome, report, suggestions))
+        Ok(run)
     }
 
     fn meta(&self, clock: &Stopwatch) -> RunMeta {
@@ -199,42 +169,10 @@ impl Batch<'_> {
     }
 }
 
-/// Marks an inconsistent report as an internal error, with a warning for each inconsistency.
-pub fn verify_consistency(mut report: Report) -> Report {
-    let contradictions = report.contradictions();
-    if !contradictions.is_empty() {
-        report.exit_code = Exit::Internal.code();
-        for contradiction in contradictions {
-            let message = format!("internal error, the report is inconsistent: {contradiction}");
-            eprintln!("kafkasim: {}: {message}", report.key());
-            report.run.warnings.push(message);
-        }
-    }
-    report
-}
-
-fn mark_nondeterministic(report: &mut Report, how: String) {
-    eprintln!("kafkasim: {}: two runs of this plan differ: {how}", report.key());
-    report.exit_code = worst([report.exit_code, Exit::Nondeterminism.code()]);
-    report.run.warnings.push(format!("two runs of this plan differ: {how}"));
-}
-
-/// Returns the most severe of these exit codes.
-pub fn worst(codes: impl IntoIterator<Item = u8>) -> u8 {
-    run::worst_exit_code(codes)
-}
-
-fn describe(divergence: &Divergence) -> String {
-    let line = |line: &Option<run::EventLine>| match line {
-        Some(line) => format!("event {} at {} us on {}: {}", line.event, line.at.0, line.host, line.what),
-        None => "the end of the run".to_owned(),
-    };
-    match &divergence.first {
-        Some([first, second]) => format!("one had {}; the other had {}", line(first), line(second)),
-        None => format!(
-            "fingerprints {} and {}, equal up to event {}",
-            divergence.fingerprints[0], divergence.fingerprints[1], divergence.agree_up_to
-        ),
+/// Marks an inconsistent report as an internal error, and prints each inconsistency.
+pub fn verify_consistency(report: &mut Report) {
+    for warning in simulator::integrity::verify_consistency(report) {
+        eprintln!("kafkasim: {}: {warning}", report.key());
     }
 }
 
@@ -243,45 +181,4 @@ pub fn key(item: &Item) -> String {
     let scenario = &item.origin.parsed.scenario;
     let variant = scenario.variant.as_ref().map(|variant| format!("@{variant}")).unwrap_or_default();
     format!("{}{variant}/seed-{}", scenario.name, item.plan.seed)
-}
-
-#[cfg(test)]
-mod tests {
-    use reports::model::{Expected, Seed, Verdict};
-
-    use super::*;
-
-    fn a_report() -> Report {
-        let expected = Expected {
-            verdict: Verdict::Pass,
-            check: None,
-            accept: Vec::new(),
-            accept_causes: Vec::new(),
-            accepts_unfired: false,
-        };
-        Report::without_results(crate::tool(), reports::model::Scenario::default(), Seed(1), expected)
-    }
-
-    #[test]
-    fn an_inconsistent_report_is_an_internal_error() {
-        assert_eq!(verify_consistency(a_report()).exit_code, Exit::Inconclusive.code());
-        let mut report = a_report();
-        report.verdict = Verdict::Pass;
-        let report = verify_consistency(report);
-        assert_eq!(report.exit_code, Exit::Internal.code());
-        assert!(
-            report.run.warnings.iter().any(|warning| warning.starts_with("internal error")),
-            "{report:?}"
-        );
-    }
-
-    #[test]
-    fn nondeterminism_does_not_hide_an_internal_error() {
-        let mut report = a_report();
-        mark_nondeterministic(&mut report, "one saw more".to_owned());
-        assert_eq!(report.exit_code, Exit::Nondeterminism.code());
-        report.exit_code = Exit::Internal.code();
-        mark_nondeterministic(&mut report, "one saw more".to_owned());
-        assert_eq!(report.exit_code, Exit::Internal.code());
-    }
 }
