@@ -224,12 +224,15 @@ pub struct ComparedPartition {
     pub has_same_leaders: bool,
     /// Whether both end with the same ISR.
     pub has_same_final_isr: bool,
+    /// Whether the same replicas leave the ISR in both.
+    pub has_same_isr_removals: bool,
 }
 
 impl ComparedPartition {
-    /// Returns whether the leaders and the final ISR are the same. Replicas join and leave an ISR in any order.
+    /// Returns whether the leaders, the replicas that leave the ISR and the final ISR are the same. Replicas join and
+    /// leave an ISR in any order.
     pub fn agrees(&self) -> bool {
-        self.has_same_leaders && self.has_same_final_isr
+        self.has_same_leaders && self.has_same_final_isr && self.has_same_isr_removals
     }
 }
 

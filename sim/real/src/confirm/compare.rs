@@ -77,11 +77,10 @@ fn measures(real: &Observed, runs: &[&Observed], record_tolerance: u64) -> Vec<C
 fn agrees(quantity: Quantity, real: u64, simulated: u64, record_tolerance: u64) -> bool {
     let tolerance = match quantity {
         Quantity::NoWritesMs | Quantity::NoReadsMs => TOLERANCE_MS,
-        Quantity::Redelivered => record_tolerance,
         Quantity::Offline | Quantity::Exited => return real == simulated,
         _ => {
             if real == 0 || simulated == 0 {
-                // One lost record is not close to none.
+                // One lost or redelivered record is not close to none.
                 return real == simulated;
             } else {
                 record_tolerance
@@ -101,6 +100,7 @@ fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
             (
                 leaders(other) != leaders(&real),
                 final_isr(other) != final_isr(&real),
+                removed_from_isr(other) != removed_from_isr(&real),
                 *other != real,
                 other.len().abs_diff(real.len()),
             )
@@ -109,6 +109,7 @@ fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
         if real.len() > 1 || simulated != real {
             let has_same_leaders = leaders(&real) == leaders(&simulated);
             let has_same_final_isr = final_isr(&real) == final_isr(&simulated);
+            let has_same_isr_removals = removed_from_isr(&real) == removed_from_isr(&simulated);
             let partition = name.clone();
             partitions.push(ComparedPartition {
                 partition,
@@ -116,6 +117,7 @@ fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
                 simulated,
                 has_same_leaders,
                 has_same_final_isr,
+                has_same_isr_removals,
             });
         }
     }
@@ -124,6 +126,13 @@ fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
 
 fn final_isr(states: &[LeaderAndIsr]) -> Option<&Vec<i32>> {
     states.last().map(|LeaderAndIsr(_, isr)| isr)
+}
+
+/// Returns the replicas that have left the ISR at some time.
+fn removed_from_isr(states: &[LeaderAndIsr]) -> BTreeSet<i32> {
+    let changes =
+        states.array_windows().map(|[LeaderAndIsr(_, before), LeaderAndIsr(_, after)]| (before, after));
+    changes.flat_map(|(before, after)| before.iter().copied().filter(|id| !after.contains(id))).collect()
 }
 
 fn leaders(states: &[LeaderAndIsr]) -> Vec<Option<i32>> {
