@@ -43,8 +43,8 @@ pub use tiering::{AS_RETENTION, InvalidTiering, Tiering, check_tiering};
 use cleanup::{byte_rate, cleanup_policy, ratio};
 use migration::migration_policy;
 use parse::{
-    at_least_0, at_least_1, fail, int, limit, long, maybe_at_least_1, maybe_limit, paths, positive,
-    size_limit,
+    at_least_0, at_least_1, fail, int, limit, long, maybe_at_least_1, maybe_limit, maybe_long, paths,
+    positive, size_limit,
 };
 use throttle::throttled_replicas;
 use tiering::LOCAL_LIMIT;
@@ -223,6 +223,14 @@ settings! {
         session_timeout: Duration = ms("broker.session.timeout.ms", "9000", "ms", POSITIVE, CONTROLLERS),
         /// Time after its start at which a broker exits if it has not registered with the controller.
         registration_timeout: Duration = ms("initial.broker.registration.timeout.ms", "60000", "ms", INT),
+        /// How long a broker waits for the controller's response before it looks for another controller.
+        controller_socket_timeout: Duration = ms("controller.socket.timeout.ms", "30000", "ms", POSITIVE),
+        /// How long the first attempt to connect to another node may take. It doubles with each failure (KIP-601).
+        connection_setup_timeout: Duration = ms("socket.connection.setup.timeout.ms", "10000", "ms", LONG_POSITIVE),
+        /// How long any attempt to connect to another node may take.
+        connection_setup_timeout_max: Duration = ms("socket.connection.setup.timeout.max.ms", "30000", "ms", LONG_POSITIVE),
+        /// Whether a broker has its leaderships moved away before it shuts down.
+        controlled_shutdown: bool = flag("controlled.shutdown.enable", "true", "none", ConfigKind::Bool),
         /// Number of request handlers. One is blocked for as long as its append waits for a slow disk.
         io_threads: i32 = positive("num.io.threads", "8", "count", POSITIVE),
         /// Time without contact after which ZooKeeper expires a broker's session.
@@ -265,6 +273,8 @@ settings! {
         unclean_leader_election_interval: Duration = ms("unclean.leader.election.interval.ms", "300000", "ms", LONG_POSITIVE, CONTROLLERS),
         /// Whether a client may auto-create a topic; scenario clients ask for that after a `delete_topic`.
         auto_create_topics: bool = flag("auto.create.topics.enable", "true", "none", ConfigKind::Bool),
+        /// Whether topics can be deleted.
+        delete_topics: bool = flag("delete.topic.enable", "true", "none", ConfigKind::Bool, CONTROLLERS),
         /// Whether leadership moves back to the preferred replica.
         auto_leader_rebalance: bool = flag("auto.leader.rebalance.enable", "true", "none", ConfigKind::Bool, CONTROLLERS),
         /// How often the controller checks for leader imbalance.
@@ -312,13 +322,13 @@ settings! {
         /// How old records are removed: delete (by age and size), compact (by key), or both.
         cleanup_policy: CleanupPolicy = cleanup_policy("log.cleanup.policy", "delete", "none", ConfigKind::List),
         /// How long records are retained; overrides log.retention.minutes.
-        retention_ms: Option<i64> = maybe_limit("log.retention.ms", "null", "ms", LONG_OR_NONE),
+        retention_ms: Option<i64> = maybe_long("log.retention.ms", "null", "ms", ANY_LONG),
         /// How long records are retained; overrides log.retention.hours.
         retention_minutes: Option<i64> = maybe_limit("log.retention.minutes", "null", "minutes", ConfigKind::Int { min: -1, max: i32::MAX }),
         /// How long records are retained, unless set in minutes or milliseconds.
         retention_hours: i64 = limit("log.retention.hours", "168", "hours", ConfigKind::Int { min: -1, max: i32::MAX }),
         /// Size of a partition above which old segments are deleted.
-        retention_bytes: i64 = size_limit("log.retention.bytes", "-1", "bytes", LONG_OR_NONE),
+        retention_bytes: i64 = size_limit("log.retention.bytes", "-1", "bytes", ANY_LONG),
         /// How long a deleted segment stays on the disk.
         file_delete_delay: Duration = ms("log.segment.delete.delay.ms", "60000", "ms", LONG),
         /// The codec with which batches are stored; producer keeps that of each batch.
@@ -359,6 +369,10 @@ settings! {
         timestamp_after_max_ms: i64 = long("log.message.timestamp.after.max.ms", "3600000", "ms", LONG),
         /// Number of records after which a partition is synced to disk.
         flush_interval_messages: i64 = long("log.flush.interval.messages", "9223372036854775807", "count", LONG_POSITIVE),
+        /// Time after its last sync at which the flush scheduler syncs a partition; by default the scheduler's interval.
+        flush_interval_ms: Option<i64> = maybe_limit("log.flush.interval.ms", "null", "ms", LONG),
+        /// How often the flush scheduler looks for partitions to sync; by default never.
+        flush_scheduler_interval: Duration = ms("log.flush.scheduler.interval.ms", "9223372036854775807", "ms", LONG),
         /// Maximum size of a record batch.
         message_max_bytes: i32 = int("message.max.bytes", "1048588", "bytes", INT),
         /// Maximum size of a fetch response.
@@ -379,6 +393,8 @@ settings! {
         group_min_session_timeout: Duration = ms("group.min.session.timeout.ms", "6000", "ms", INT),
         /// Maximum session timeout that a member of a classic group may request.
         group_max_session_timeout: Duration = ms("group.max.session.timeout.ms", "1800000", "ms", INT),
+        /// Maximum number of members of a classic group.
+        group_max_size: i32 = positive("group.max.size", "2147483647", "none", POSITIVE),
         /// Session timeout of members of consumer groups (KIP-848).
         group_consumer_session_timeout: Duration = ms("group.consumer.session.timeout.ms", "45000", "ms", POSITIVE),
         /// Heartbeat interval of members of consumer groups (KIP-848).
@@ -524,6 +540,8 @@ settings! {
         max_message_bytes: i32 = int("max.message.bytes", "1048588", "bytes", INT),
         /// Number of records after which a partition is synced to disk.
         flush_messages: i64 = long("flush.messages", "9223372036854775807", "count", LONG_POSITIVE),
+        /// Time after its last sync at which a partition is synced, if log.flush.scheduler.interval.ms is set.
+        flush_interval: Duration = ms("flush.ms", "9223372036854775807", "ms", LONG),
         /// Whether record timestamps come from the producer or from the broker.
         log_append_time: bool = timestamp_type("message.timestamp.type", "CreateTime", "none", ConfigKind::OneOf(&["CreateTime", "LogAppendTime"])),
         /// How far a timestamp may lie in the past.
@@ -535,7 +553,7 @@ settings! {
         /// How long records are retained.
         retention_ms: i64 = limit("retention.ms", "604800000", "ms", LONG_OR_NONE),
         /// Size of a partition above which old segments are deleted.
-        retention_bytes: i64 = size_limit("retention.bytes", "-1", "bytes", LONG_OR_NONE),
+        retention_bytes: i64 = size_limit("retention.bytes", "-1", "bytes", ANY_LONG),
         /// How long a deleted segment stays on the disk.
         file_delete_delay: Duration = ms("file.delete.delay.ms", "60000", "ms", LONG),
         /// The codec with which batches are stored; producer keeps that of each batch.
@@ -617,7 +635,12 @@ impl BrokerConfig {
         let minutes = |n: i64| if n < 0 { -1 } else { n.saturating_mul(60_000) };
         let hours =
             if self.retention_hours < 0 { -1 } else { self.retention_hours.saturating_mul(3_600_000) };
-        self.retention_ms.or(self.retention_minutes.map(minutes)).unwrap_or(hours)
+        self.retention_ms.or(self.retention_minutes.map(minutes)).unwrap_or(hours).max(-1)
+    }
+
+    /// Returns whether `log.flush.scheduler.interval.ms` is set, without which `flush.ms` has no effect.
+    pub fn has_flush_scheduler(&self) -> bool {
+        self.flush_scheduler_interval < parse::LONGEST
     }
 
     /// Returns the log directories: `log.dirs`, or else `log.dir`. There is always at least one.
@@ -658,6 +681,9 @@ fn assignors(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
 fn text(_name: &str, value: &str) -> Result<String, ConfigError> {
     Ok(value.trim().to_owned())
 }
+
+/// Kafka takes any negative limit of retention for -1.
+const ANY_LONG: ConfigKind = ConfigKind::Long { min: i64::MIN };
 
 const STORED_CODECS: ConfigKind =
     ConfigKind::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]);
@@ -707,6 +733,9 @@ impl TopicConfig {
             segment_bytes: broker.segment_bytes,
             max_message_bytes: broker.message_max_bytes,
             flush_messages: broker.flush_interval_messages,
+            flush_interval: broker
+                .flush_interval_ms
+                .map_or(broker.flush_scheduler_interval, |ms| Duration::from_millis(ms.unsigned_abs())),
             log_append_time: broker.log_append_time,
             timestamp_before_max_ms: broker.timestamp_before_max_ms,
             timestamp_after_max_ms: broker.timestamp_after_max_ms,

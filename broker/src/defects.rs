@@ -324,6 +324,8 @@ impl Serialize for Defect {
 pub enum ReleasedDefect {
     /// A defect of tiered storage.
     Tiering(TieringDefect),
+    /// A leader accepts any sequence number as the first of a producer (KAFKA-14312).
+    FirstBatchOvertaken,
     /// A partition without a leader gets no transaction marker (KAFKA-20734).
     MarkerSkipped,
 }

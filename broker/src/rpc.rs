@@ -41,6 +41,8 @@ pub enum Caller {
     AlterPartition,
     /// Registration and heartbeats (`BrokerLifecycleManager`).
     Lifecycle,
+    /// The controlled shutdown of a broker in ZooKeeper mode (`KafkaServer.controlledShutdown`).
+    ControlledShutdown,
     /// Requests forwarded to the active controller, and allocation of producer id blocks.
     Forward,
     /// Verification requests to the transaction coordinator (`AddPartitionsToTxnManager`).
@@ -63,6 +65,14 @@ pub enum Caller {
     RemoteMetadataConsumer,
 }
 
+impl Caller {
+    /// Returns whether the caller exchanges ApiVersions on a new connection before its first request
+    /// (`discoverBrokerVersions` of its `NetworkClient`).
+    pub fn discovers_versions(self) -> bool {
+        !matches!(self, Caller::Fetcher | Caller::ControllerChannel | Caller::ControlledShutdown)
+    }
+}
+
 /// A request to another node.
 #[derive(Debug, Clone)]
 pub struct Call {
@@ -79,6 +89,18 @@ pub struct Call {
     /// The time after which the call fails with `TimedOut` and the connection is closed
     /// (`request.timeout.ms`).
     pub timeout: Duration,
+}
+
+/// A request to the active controller. The broker's channel for its caller chooses the node and the timeout, and
+/// retries.
+#[derive(Debug, Clone)]
+pub struct ControllerCall {
+    /// The component that sends the request.
+    pub caller: Caller,
+    /// An id chosen by the caller, which is returned with the result.
+    pub id: u64,
+    /// The request to send.
+    pub request: Request,
 }
 
 /// The reason why a call got no response. The request may or may not have taken effect.
@@ -111,6 +133,8 @@ pub enum Outgoing {
     Disconnect { to: ReplyTo },
     /// Send a request to another node.
     Call(Call),
+    /// Send a request to the active controller.
+    CallController(ControllerCall),
     /// Close a caller's connection to another node. Its calls in flight get no result.
     CloseChannel { caller: Caller, to: NodeId },
     /// Request the creation of the share group state topic, or of a dead-letter topic.
@@ -145,6 +169,11 @@ impl Outbox {
     /// Queues a request to another node.
     pub fn call(&mut self, call: Call) {
         self.list.push(Outgoing::Call(call));
+    }
+
+    /// Queues a request to the active controller.
+    pub fn call_controller(&mut self, caller: Caller, id: u64, request: impl Into<Request>) {
+        self.list.push(Outgoing::CallController(ControllerCall { caller, id, request: request.into() }));
     }
 
     /// Emits an event to observers.

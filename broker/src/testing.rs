@@ -22,7 +22,7 @@ pub use crate::disk::MemoryStore;
 pub use crate::raft::{Raft, RaftEvent};
 pub use crate::records::decode as decode_record;
 pub use crate::replica::{ReplicaManager, Scope, VerificationResults};
-pub use crate::rpc::{Call, CallError, CallResult, Caller, Outgoing, ReplyTo};
+pub use crate::rpc::{Call, CallError, CallResult, Caller, ControllerCall, Outgoing, ReplyTo};
 pub use crate::transaction::{TransactionMetadata, TransactionRecord, TransactionShard};
 
 /// The cluster id used by [`node_config`].

@@ -76,6 +76,7 @@ periodic_timers! {
     MirrorHeartbeat = "emit.heartbeats.interval.seconds",
     /// The liveness probe of a process.
     LivenessProbe,
+    LogFlush = "log.flush.scheduler.interval.ms",
 }
 
 /// The timer phases and the open orders of one process. The default is [`ProcessTiming::REGULAR`].

@@ -559,6 +559,8 @@ pub enum Observation {
     /// The last member of a classic group left or timed out, so `offsets.retention.minutes` starts now
     /// (KIP-211).
     GroupEmpty { group: Arc<str> },
+    /// A coordinator has appended the tombstones of a consumer or streams group. They are not committed yet.
+    GroupTombstonesAppended { group: Arc<str> },
 
     // ---- heartbeats ----
     /// The coordinator of a consumer or streams group accepted a heartbeat whose member epoch is neither 0

@@ -9,7 +9,7 @@ pub(super) fn fail<T>(name: &str, value: &str, expected: &'static str) -> Result
 
 /// The longest duration of a config, 100 years. Longer ones, such as `Long.MAX_VALUE` ms, are reduced to it:
 /// no run lasts that long, and sums and multiples of it do not overflow.
-const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
+pub(super) const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// Parses a duration in milliseconds. The result is at most 100 years.
 ///
@@ -94,6 +94,10 @@ pub(super) fn maybe_at_least_1(name: &str, value: &str) -> Result<Option<i64>, C
 
 pub(super) fn maybe_limit(name: &str, value: &str) -> Result<Option<i64>, ConfigError> {
     if value.trim() == "null" { Ok(None) } else { limit(name, value).map(Some) }
+}
+
+pub(super) fn maybe_long(name: &str, value: &str) -> Result<Option<i64>, ConfigError> {
+    if value.trim() == "null" { Ok(None) } else { long(name, value).map(Some) }
 }
 
 pub(super) fn long(name: &str, value: &str) -> Result<i64, ConfigError> {

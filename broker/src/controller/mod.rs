@@ -77,7 +77,7 @@ use crate::config::BrokerConfig;
 use crate::defects::DefectSet;
 use crate::ids::NodeId;
 use crate::metadata::{MetadataImage, MetadataRecord};
-use crate::wire::{Request, Response};
+use crate::wire::{ErrorCode, Request, Response};
 pub(crate) use placement::Placer;
 
 /// The inputs for handling a request: the uncommitted metadata image, the static config, and the enabled
@@ -109,6 +109,15 @@ pub(crate) fn evaluate_admin_request(
 ) -> Option<ControllerResult> {
     Some(match request {
         Request::CreateTopics(r) => topics::create_topics(context, placer, rng, r),
+        Request::DeleteTopics(_) if !context.settings.delete_topics => {
+            // Version 3 introduced the error (KIP-322).
+            let error =
+                if version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };
+            ControllerResult {
+                records: Vec::new(),
+                response: not_controller::rejection(version, request, error)?,
+            }
+        }
         Request::DeleteTopics(r) => topics::delete_topics(context.image, version, r),
         Request::CreatePartitions(r) => partitions::create_partitions(context, placer, rng, r),
         Request::AlterConfigs(r) => legacy_configs::replace_configs(context, r),

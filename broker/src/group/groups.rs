@@ -347,9 +347,11 @@ impl Groups {
     ) -> Result<(), ErrorCode> {
         if self.consumer_group(coordinator_partition, id).is_some() {
             self.update_consumer(coordinator_partition, id, context, |group| Ok(group.tombstones()))?;
+            context.out.emit(Observation::GroupTombstonesAppended { group: id.clone() });
         }
         if let Some(group) = self.streams_group(coordinator_partition, id) {
             self.write_streams(coordinator_partition, id, group.tombstones(), context)?;
+            context.out.emit(Observation::GroupTombstonesAppended { group: id.clone() });
             self.streams.remove(id);
         }
         Ok(())
@@ -498,5 +500,6 @@ fn group_context<'a>(
     context: &'a mut CoordinatorContext<'_>,
 ) -> GroupContext<'a> {
     let initial_delay = config.group_initial_rebalance_delay;
-    GroupContext { now: context.now, initial_delay, timers, out: context.out, defects, timing }
+    let max_size = config.group_max_size as usize;
+    GroupContext { now: context.now, initial_delay, max_size, timers, out: context.out, defects, timing }
 }

@@ -231,7 +231,10 @@ pub(super) fn downgrade(
     let is_allowed = groups.config.group_consumer_migration_policy.downgrades;
     let group = groups
         .consumer_group(coordinator_partition, id)
-        .filter(|group| is_allowed && group.is_classic_without(removed));
+        .filter(|group| is_allowed && group.is_classic_without(removed))
+        .filter(|group| {
+            group.members.len().saturating_sub(removed.len()) <= groups.config.group_max_size as usize
+        });
     let Some(group) = group else { return Ok(false) };
     let classic = to_classic_group(id, group, removed, context.image);
     let names: Vec<Arc<str>> = group.members.keys().cloned().collect();

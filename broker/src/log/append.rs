@@ -13,7 +13,7 @@ use super::producers::SequenceCheck;
 use super::segment::{Segment, SegmentName};
 use super::transactions::{AbortedTransaction, Marker, is_marker};
 use super::validate::{RecordRules, validate_content};
-use crate::defects::Defect;
+use crate::defects::{Defect, ReleasedDefect};
 use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
@@ -141,7 +141,9 @@ impl PartitionLog {
             return Err(AppendError::InvalidRecord("transactional batch after a leader change"));
         }
         let accepts_gaps = self.settings.defects.has(Defect::SequenceGapAccepted);
-        let check = match self.producers.check(header, self.log_start_offset()) {
+        let is_strict =
+            header.is_transactional() || self.settings.defects.corrects(ReleasedDefect::FirstBatchOvertaken);
+        let check = match self.producers.check(header, is_strict && self.log_start_offset() == 0) {
             Err(AppendError::OutOfOrderSequence { .. }) if accepts_gaps => SequenceCheck::Next,
             check => check?,
         };
@@ -329,9 +331,9 @@ impl PartitionLog {
         active.index_size.catch_up(&active.index, interval);
         let is_due = self.should_roll(self.active(), headers, now);
         if self.roll_next || is_due {
-            let continued_bytes = if is_due { 0 } else { self.active().continued_bytes + self.active().size };
+            let earlier = if is_due { (0, None) } else { self.active().with_earlier_files() };
             self.roll(disk)?;
-            self.active_mut().continued_bytes = continued_bytes;
+            self.active_mut().continue_after(earlier);
             // A full segment is flushed in the background (`UnifiedLog.roll`). Raft flushes the metadata log.
             if is_due && !self.id.is_metadata() {
                 self.flush(disk);
@@ -382,7 +384,7 @@ impl PartitionLog {
         };
         if name.path(&self.dir) == self.active().path {
             // The empty file is the new segment. After a restart it counts as the continuation of a truncated one.
-            self.active_mut().continued_bytes = 0;
+            self.active_mut().continue_after((0, None));
             return Ok(());
         }
         let segment = Segment::create(&self.dir, name, self.sync.next_write(), disk)?;

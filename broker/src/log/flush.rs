@@ -11,6 +11,7 @@ use crate::defects::Defect;
 use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
+use crate::time::Instant;
 use crate::trace::Observation;
 
 /// An in-flight flush.
@@ -47,6 +48,8 @@ pub(super) struct SyncState {
     recovery_point: Offset,
     /// The offset below which `flush.messages` requires records to be durable before they are acknowledged.
     required: Offset,
+    /// When the flush scheduler last flushed the log.
+    scheduled_at: Option<Instant>,
     /// Upper limit on the recovery point while the log moves to another log directory (see `future.rs`).
     pub ceiling: Option<Offset>,
     writes: u64,
@@ -64,6 +67,7 @@ impl SyncState {
         SyncState {
             recovery_point,
             required: 0,
+            scheduled_at: None,
             ceiling: None,
             writes: 0,
             directory: (!is_trusted).then_some(0),
@@ -134,6 +138,19 @@ impl PartitionLog {
     pub fn maybe_flush(&mut self, disk: &mut dyn Disk) {
         if self.needs_flush() && !self.settings.defects.has(Defect::FlushMessagesIgnored) {
             self.sync.required = self.log_end_offset();
+            self.flush(disk);
+        }
+    }
+
+    /// Starts a flush for the flush scheduler if `flush.ms` has passed since its last one (`LogManager.flushDirtyLogs`).
+    /// Appends do not wait for it.
+    ///
+    /// Differs from Kafka: `flush.ms` counts from the scheduler's first run after a write, and from its own flushes. In
+    /// Kafka it counts from the opening of the log and from any flush, so the flushes have another phase.
+    pub fn flush_if_due(&mut self, now: Instant, disk: &mut dyn Disk) {
+        if self.is_dirty() && now - *self.sync.scheduled_at.get_or_insert(now) >= self.settings.flush_interval
+        {
+            self.sync.scheduled_at = Some(now);
             self.flush(disk);
         }
     }

@@ -30,6 +30,8 @@ pub struct LogSettings {
     pub max_message_bytes: i32,
     /// `flush.messages`: the number of unflushed records that triggers a flush.
     pub flush_messages: i64,
+    /// `flush.ms`: the time after one run of the flush scheduler from which it flushes the log again.
+    pub flush_interval: Duration,
     /// `producer.id.expiration.ms`: how long the state of an inactive producer is kept.
     pub producer_id_expiration: Duration,
     /// Whether `message.timestamp.type` is `LogAppendTime`.
@@ -86,6 +88,7 @@ impl Default for LogSettings {
             timing: ProcessTiming::REGULAR,
             max_message_bytes: 1_048_588,
             flush_messages: i64::MAX,
+            flush_interval: Duration::MAX,
             producer_id_expiration: Duration::from_secs(86_400),
             log_append_time: false,
             defects: DefectSet::none(),

@@ -103,7 +103,8 @@ impl ProducerStates {
     ///
     /// An unknown producer may start at any sequence number, because its state may have expired. A batch that
     /// reaches a leader ahead of an earlier one is therefore appended first, and the earlier one can only
-    /// time out or be appended out of order (KAFKA-14312, KAFKA-15591, KAFKA-19880).
+    /// time out or be appended out of order (KAFKA-14312, KAFKA-15591, KAFKA-19880). With
+    /// `must_start_at_zero` it is refused instead, unless a producer has expired.
     ///
     /// Differs from Kafka: a transactional producer must start at sequence 0 in a partition, unless records
     /// were deleted from it or a producer has expired. Kafka requires that always with `transaction.version` 2,
@@ -112,11 +113,14 @@ impl ProducerStates {
     /// # Errors
     ///
     /// `InvalidProducerEpoch` or `OutOfOrderSequence`.
-    pub fn check(&self, header: &BatchHeader, log_start: Offset) -> Result<SequenceCheck, AppendError> {
+    pub fn check(
+        &self,
+        header: &BatchHeader,
+        must_start_at_zero: bool,
+    ) -> Result<SequenceCheck, AppendError> {
         let Some(state) = self.by_id.get(&header.producer_id) else {
-            let never_wrote = log_start == 0 && !self.has_expired_producers;
             return match header.base_sequence {
-                found if header.is_transactional() && never_wrote && found != 0 => {
+                found if must_start_at_zero && !self.has_expired_producers && found != 0 => {
                     Err(AppendError::OutOfOrderSequence { expected: 0, found })
                 }
                 _ => Ok(SequenceCheck::Next),
@@ -243,43 +247,43 @@ mod tests {
     #[test]
     fn idm_1_one_of_the_last_five_batches_is_a_duplicate_with_its_offsets() {
         let states = after(&[(0, 2), (2, 1), (3, 1), (4, 1), (5, 1), (6, 3)]);
-        let Ok(SequenceCheck::Duplicate(batch)) = states.check(&header(1, 2, 1, 0), 0) else {
+        let Ok(SequenceCheck::Duplicate(batch)) = states.check(&header(1, 2, 1, 0), false) else {
             panic!("sequence 2 is the oldest of five")
         };
         assert_eq!((batch.base_offset, batch.last_offset), (102, 102));
-        assert!(matches!(states.check(&header(1, 6, 3, 0), 0), Ok(SequenceCheck::Duplicate(_))));
+        assert!(matches!(states.check(&header(1, 6, 3, 0), false), Ok(SequenceCheck::Duplicate(_))));
         let forgotten = AppendError::OutOfOrderSequence { expected: 9, found: 0 };
-        assert_eq!(states.check(&header(1, 0, 2, 0), 0), Err(forgotten));
+        assert_eq!(states.check(&header(1, 0, 2, 0), false), Err(forgotten));
         let longer = AppendError::OutOfOrderSequence { expected: 9, found: 6 };
-        assert_eq!(states.check(&header(1, 6, 2, 0), 0), Err(longer), "both ends have to match");
+        assert_eq!(states.check(&header(1, 6, 2, 0), false), Err(longer), "both ends have to match");
     }
 
     #[test]
     fn idm_2_epoch_and_sequence() {
         let states = after(&[(0, 3)]);
-        assert_eq!(states.check(&header(1, 3, 1, 0), 0), Ok(SequenceCheck::Next));
+        assert_eq!(states.check(&header(1, 3, 1, 0), false), Ok(SequenceCheck::Next));
         let gap = AppendError::OutOfOrderSequence { expected: 3, found: 4 };
-        assert_eq!(states.check(&header(1, 4, 1, 0), 0), Err(gap));
+        assert_eq!(states.check(&header(1, 4, 1, 0), false), Err(gap));
         let old = AppendError::InvalidProducerEpoch { known: 1, found: 0 };
-        assert_eq!(states.check(&header(0, 3, 1, 0), 0), Err(old));
-        assert_eq!(states.check(&header(2, 0, 1, 0), 0), Ok(SequenceCheck::Next));
+        assert_eq!(states.check(&header(0, 3, 1, 0), false), Err(old));
+        assert_eq!(states.check(&header(2, 0, 1, 0), false), Ok(SequenceCheck::Next));
         let late = AppendError::OutOfOrderSequence { expected: 0, found: 3 };
-        assert_eq!(states.check(&header(2, 3, 1, 0), 0), Err(late));
+        assert_eq!(states.check(&header(2, 3, 1, 0), false), Err(late));
     }
 
     #[test]
-    fn idm_2_only_a_transactional_producer_must_start_at_0() {
+    fn idm_2_an_unknown_producer_may_start_at_any_sequence_unless_it_must_start_at_0() {
         let mut states = after(&[(0, 3)]);
-        let idempotent = BatchHeader { producer_id: 99, ..header(0, 4, 1, 0) };
-        assert_eq!(states.check(&idempotent, 0), Ok(SequenceCheck::Next), "KAFKA-14312");
-        let stranger = BatchHeader { attributes: 0x10, ..idempotent };
-        assert!(stranger.is_transactional());
+        let stranger = BatchHeader { producer_id: 99, ..header(0, 4, 1, 0) };
+        assert_eq!(states.check(&stranger, false), Ok(SequenceCheck::Next), "KAFKA-14312");
         let overtaking = AppendError::OutOfOrderSequence { expected: 0, found: 4 };
-        assert_eq!(states.check(&stranger, 0), Err(overtaking));
-        assert_eq!(states.check(&BatchHeader { base_sequence: 0, ..stranger }, 0), Ok(SequenceCheck::Next));
-        assert_eq!(states.check(&stranger, 1), Ok(SequenceCheck::Next), "its records may have been deleted");
+        assert_eq!(states.check(&stranger, true), Err(overtaking));
+        assert_eq!(
+            states.check(&BatchHeader { base_sequence: 0, ..stranger }, true),
+            Ok(SequenceCheck::Next)
+        );
         states.expire(i64::MAX, Duration::from_millis(1), &Transactions::default());
-        assert_eq!(states.check(&stranger, 0), Ok(SequenceCheck::Next), "its state may have expired");
+        assert_eq!(states.check(&stranger, true), Ok(SequenceCheck::Next), "its state may have expired");
     }
 
     #[test]
@@ -289,7 +293,7 @@ mod tests {
         assert_eq!(next_sequence(4, 0), 4);
         let states = after(&[(i32::MAX - 1, 3)]);
         assert_eq!(states.get(9).unwrap().last_sequence(), 0);
-        assert_eq!(states.check(&header(1, 1, 1, 0), 0), Ok(SequenceCheck::Next));
+        assert_eq!(states.check(&header(1, 1, 1, 0), false), Ok(SequenceCheck::Next));
     }
 
     #[test]

@@ -10,6 +10,15 @@ use crate::rpc::Outbox;
 use crate::time::Instant;
 use crate::trace::{ExpiredSegment, Observation};
 
+/// Returns the end offset of a segment that consists of these files.
+fn end_of(files: &[Segment]) -> Offset {
+    files.last().map_or(0, Segment::next_offset)
+}
+
+fn bytes_of(files: &[Segment]) -> u64 {
+    files.iter().map(|file| file.size).sum()
+}
+
 impl PartitionLog {
     /// Applies `retention.ms` and `retention.bytes` by advancing the log start offset past the oldest
     /// segments that breach them.
@@ -39,7 +48,7 @@ impl PartitionLog {
         let to = self.retention_ms_breach_end(now, self.retention_size_breach_end(bound), bound);
         if to > self.log_start_offset() {
             self.emit_expired(to, now, out);
-            if to > self.active().base_offset {
+            if to > self.segments[self.first_active()].base_offset {
                 self.roll(disk)?;
             }
             if ignores_replication {
@@ -55,14 +64,11 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Returns the non-empty segments that end above the log start offset and at or below `bound`, oldest
-    /// first.
-    fn deletable_segments(&self, bound: Offset) -> impl Iterator<Item = &Segment> {
-        let start = self.log_start;
-        let alive = self.segments.iter().skip_while(move |segment| segment.next_offset() <= start);
-        alive.take_while(move |segment| {
-            segment.base_offset < segment.next_offset() && segment.next_offset() <= bound
-        })
+    /// Returns the files of each non-empty segment that ends above the log start offset and at or below `bound`,
+    /// oldest first.
+    fn deletable_segments(&self, bound: Offset) -> impl Iterator<Item = &[Segment]> {
+        let alive = self.whole_segments().skip_while(|files| end_of(files) <= self.log_start);
+        alive.take_while(move |files| files[0].base_offset < end_of(files) && end_of(files) <= bound)
     }
 
     /// Returns the end offset of the consecutive segments, starting at `from`, whose newest record is older
@@ -71,16 +77,19 @@ impl PartitionLog {
         if self.settings.retention_ms < 0 {
             return from;
         }
-        let is_old = |segment: &&Segment| self.age_ms(segment, now) > self.settings.retention_ms;
-        let rest = self.deletable_segments(bound).skip_while(|segment| segment.next_offset() <= from);
-        rest.take_while(is_old).last().map_or(from, Segment::next_offset)
+        let rest = self.deletable_segments(bound).skip_while(|files| end_of(files) <= from);
+        rest.take_while(|files| self.age_ms(files, now) > self.settings.retention_ms)
+            .last()
+            .map_or(from, end_of)
     }
 
-    /// The age of a segment's newest record.
-    fn age_ms(&self, segment: &Segment, now: Instant) -> i64 {
+    /// The age of the newest record in the files of a segment.
+    fn age_ms(&self, files: &[Segment], now: Instant) -> i64 {
         let uses_first = self.settings.defects.has(Defect::RetentionByFirstTimestamp);
-        let first = if uses_first { segment.first_timestamp() } else { None };
-        self.settings.wall_clock_ms(now).saturating_sub(first.unwrap_or_else(|| segment.largest_timestamp()))
+        let first = if uses_first { files[0].first_timestamp() } else { None };
+        let newest =
+            files.iter().filter(|file| file.size > 0).map(Segment::largest_timestamp).fold(-1, i64::max);
+        self.settings.wall_clock_ms(now).saturating_sub(first.unwrap_or(newest))
     }
 
     /// The total size of `segments` in bytes.
@@ -94,9 +103,9 @@ impl PartitionLog {
     /// deleted.
     fn emit_expired(&self, to: Offset, now: Instant, out: &mut Outbox) {
         let mut bytes_left = self.size_of(self.live_segments().iter());
-        let segments = self.deletable_segments(to).map(|segment| {
-            bytes_left -= segment.size;
-            ExpiredSegment { end: segment.next_offset(), age_ms: self.age_ms(segment, now), bytes_left }
+        let segments = self.deletable_segments(to).map(|files| {
+            bytes_left -= bytes_of(files);
+            ExpiredSegment { end: end_of(files), age_ms: self.age_ms(files, now), bytes_left }
         });
         out.emit(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });
     }
@@ -108,12 +117,12 @@ impl PartitionLog {
         let start = self.log_start;
         let alive = self.segments.iter().filter(|segment| segment.next_offset() > start);
         let mut surplus = self.size_of(alive).saturating_sub(wanted);
-        let is_surplus = |segment: &&Segment| {
-            let fits = segment.size <= surplus;
-            surplus = surplus.saturating_sub(segment.size);
+        let is_surplus = |files: &&[Segment]| {
+            let fits = bytes_of(files) <= surplus;
+            surplus = surplus.saturating_sub(bytes_of(files));
             fits
         };
-        self.deletable_segments(bound).take_while(is_surplus).last().map_or(0, Segment::next_offset)
+        self.deletable_segments(bound).take_while(is_surplus).last().map_or(0, end_of)
     }
 }
 
@@ -149,6 +158,19 @@ mod tests {
         assert_eq!(retained(&mut log(by_age.clone(), [300, 101, 100]), 3), 2);
         assert_eq!(retained(&mut log(by_age.clone(), [300, 50, 300]), 3), 1, "only from the beginning on");
         assert_eq!(retained(&mut log(LogSettings { retention_ms: -1, ..by_age }, [300, 300, 300]), 3), 0);
+    }
+
+    /// Kafka 4.4.0 still had offset 0 about 70 s after a kill, with `retention.ms=30000` and steady writes.
+    #[test]
+    fn ret_1_a_truncation_does_not_close_the_active_segment() {
+        let mut log = Fixture::new(LogSettings { retention_ms: 100, ..Default::default() });
+        for age in [300, 0] {
+            let mut builder = BatchBuilder::new();
+            builder.push(NOW.as_unix_ms() - age, None, Some(&[7; 20]), &[]);
+            log.append(builder.build(), 0).unwrap();
+            log.log.roll_next = true;
+        }
+        assert_eq!((log.log.segments.len(), retained(&mut log, 2)), (2, 0));
     }
 
     #[test]

@@ -65,26 +65,36 @@ impl PartitionLog {
         let settings = &self.settings;
         let bytes: usize = headers.iter().map(BatchHeader::size_bytes).sum();
         let newest = headers.iter().map(|header| header.max_timestamp).max().unwrap_or(-1);
-        let span = match segment.first_timestamp() {
+        let (size, first_timestamp) = segment.with_earlier_files();
+        let span = match first_timestamp {
             Some(first) => newest.saturating_sub(first),
             None => now.as_unix_ms() - segment.first_write_at.as_unix_ms(),
         };
         let is_overdue = settings.cleanup_policy.compacts && span > settings.compaction.max_lag_ms;
-        let size = segment.size + settings.tiering.map_or(0, |_| segment.continued_bytes);
         let is_too_large = size + bytes as u64 > settings.segment_bytes.max(0) as u64;
         let is_too_old = span > settings.segment_ms || is_overdue;
-        segment.size > 0 && (is_too_large || is_too_old || segment.index_size.is_full(settings.index_bytes))
+        size > 0 && (is_too_large || is_too_old || segment.index_size.is_full(settings.index_bytes))
     }
 
-    /// Returns the index of the first of the segments that together correspond to Kafka's active segment.
-    /// There can be several, because a truncation or crash also starts a new segment here (`truncate.rs`).
+    /// Marks the files of an opened log that only a truncation or a crash has started (`truncate.rs`).
+    pub(super) fn find_continued_segments(&mut self) {
+        for next in 1..self.segments.len() {
+            let (before, file) = (&self.segments[next - 1], &self.segments[next]);
+            let is_due = |first: &IndexEntry| self.should_roll(before, &[first.header], file.first_write_at);
+            if file.name.previous != Some(file.name.generation) && !file.index.first().is_some_and(is_due) {
+                let earlier = before.with_earlier_files();
+                self.segments[next].continue_after(earlier);
+            }
+        }
+    }
+
+    /// Returns the files of each segment that Kafka would have, from the log start offset on.
+    pub(super) fn whole_segments(&self) -> impl Iterator<Item = &[Segment]> {
+        self.live_segments().chunk_by(|_, next| next.continued_bytes > 0)
+    }
+
+    /// Returns the index of the first of the files that together are Kafka's active segment.
     pub(super) fn first_active(&self) -> usize {
-        let is_roll = |pair: &[Segment]| {
-            let is_due =
-                |first: &IndexEntry| self.should_roll(&pair[0], &[first.header], pair[1].first_write_at);
-            pair[1].name.previous == Some(pair[1].name.generation)
-                || pair[1].index.first().is_some_and(is_due)
-        };
-        self.segments.windows(2).rposition(is_roll).map_or(0, |before| before + 1)
+        self.segments.iter().rposition(|file| file.continued_bytes == 0).unwrap_or(0)
     }
 }

@@ -85,6 +85,8 @@ pub(super) struct Segment {
     /// The bytes of the earlier files that Kafka would have in the same segment, because only a truncation or a
     /// crash has started this file.
     pub continued_bytes: u64,
+    /// The first timestamp in those files.
+    pub continued_timestamp: Option<i64>,
     pub index: BatchIndex,
     /// Sequence number of the last write to the file, or `None` if the whole file is durable.
     pub dirty: Option<u64>,
@@ -106,6 +108,7 @@ impl Segment {
             file,
             size: 0,
             continued_bytes: 0,
+            continued_timestamp: None,
             index: BatchIndex::default(),
             dirty: None,
             extent: None,
@@ -113,6 +116,17 @@ impl Segment {
             first_write_at: Instant::ZERO,
             modified_at: Instant::ZERO,
         }
+    }
+
+    /// Returns the size in bytes and the first timestamp of Kafka's segment, up to the end of this file.
+    pub fn with_earlier_files(&self) -> (u64, Option<i64>) {
+        (self.continued_bytes + self.size, self.continued_timestamp.or_else(|| self.first_timestamp()))
+    }
+
+    /// Sets what the earlier files of the same segment hold, as returned by [`Segment::with_earlier_files`].
+    pub fn continue_after(&mut self, (bytes, first_timestamp): (u64, Option<i64>)) {
+        self.continued_bytes = bytes;
+        self.continued_timestamp = first_timestamp;
     }
 
     /// Creates an empty segment.

@@ -76,21 +76,11 @@ impl PartitionLog {
         }
     }
 
-    /// Marks the files of an opened log that a truncation or a crash has started.
-    pub(super) fn find_continued_segments(&mut self) {
-        for next in 1..self.segments.len() {
-            let before = &self.segments[next - 1];
-            if before.name.generation != self.segments[next].name.generation {
-                self.segments[next].continued_bytes = before.continued_bytes + before.size;
-            }
-        }
-    }
-
     /// Returns the segments from the local log start offset on.
     pub(crate) fn local_segments(&self) -> impl Iterator<Item = LocalSegment> {
         let size = |files: &[Segment]| files.iter().map(|file| file.size).sum::<u64>();
         let mut newer_bytes = size(self.live_segments());
-        self.live_segments().chunk_by(|_, next| next.continued_bytes > 0).map(move |files| {
+        self.whole_segments().map(move |files| {
             let last = &files[files.len() - 1];
             newer_bytes -= size(files);
             LocalSegment {

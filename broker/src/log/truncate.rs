@@ -5,9 +5,9 @@
 //! appended to: the next append rolls a segment in a new generation. This lets recovery determine which files
 //! belong together (see `loader.rs`).
 //!
-//! Differs from Kafka: after a truncation or a crash, appends go to a new segment, so a power failure cannot
-//! mix old and new records in one file. Kafka appends to the same segment. Reading across that point therefore
-//! takes one more fetch.
+//! Differs from Kafka: after a truncation or a crash, appends go to a new file, so a power failure cannot mix old
+//! and new records in one file. Rolling, retention, compaction and uploads treat both files as one segment. Reading
+//! across that point takes one more fetch.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;

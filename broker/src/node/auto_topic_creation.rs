@@ -4,10 +4,8 @@ use super::api::text;
 use crate::collections::VecMap;
 use crate::config::BrokerConfig;
 use crate::group::OFFSETS_TOPIC;
-use crate::ids::NodeId;
-use crate::io::Listener;
 use crate::metadata::MetadataImage;
-use crate::rpc::{Call, Caller, Outbox};
+use crate::rpc::{Caller, Outbox};
 use crate::share::{ACCEPTS_DEAD_LETTERS, SHARE_STATE_TOPIC};
 use crate::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
@@ -40,7 +38,6 @@ impl AutoTopicCreator {
         &mut self,
         request: &MetadataRequest,
         image: &MetadataImage,
-        controller: Option<NodeId>,
         config: &BrokerConfig,
         out: &mut Outbox,
     ) {
@@ -51,35 +48,18 @@ impl AutoTopicCreator {
         let missing: Vec<TopicName> =
             names.filter(|name| image.topic_by_name(name).is_none()).cloned().collect();
         if !missing.is_empty() {
-            self.create(&missing, controller, config, out);
+            self.create(&missing, config, out);
         }
     }
 
     /// Requests the creation of these topics, skipping those for which a request is in flight.
-    pub fn create(
-        &mut self,
-        names: &[TopicName],
-        controller: Option<NodeId>,
-        config: &BrokerConfig,
-        out: &mut Outbox,
-    ) {
-        self.send_request(
-            names.iter().map(|name| auto_created_topic(name, config)).collect(),
-            controller,
-            config,
-            out,
-        );
+    pub fn create(&mut self, names: &[TopicName], config: &BrokerConfig, out: &mut Outbox) {
+        self.send_request(names.iter().map(|name| auto_created_topic(name, config)).collect(), config, out);
     }
 
     /// Requests the creation of a streams group's internal topics, regardless of `auto.create.topics.enable`
     /// (KIP-1071).
-    pub fn create_for_streams(
-        &mut self,
-        topics: &[TopicInfo],
-        controller: Option<NodeId>,
-        config: &BrokerConfig,
-        out: &mut Outbox,
-    ) {
+    pub fn create_for_streams(&mut self, topics: &[TopicInfo], config: &BrokerConfig, out: &mut Outbox) {
         let topics = topics.iter().map(|topic| {
             CreatableTopic::default()
                 .with_name(TopicName(text(&topic.name)))
@@ -93,48 +73,29 @@ impl AutoTopicCreator {
                     topic.topic_configs.iter().map(|(name, setting)| value(name, setting)).collect(),
                 )
         });
-        self.send_request(topics.collect(), controller, config, out);
+        self.send_request(topics.collect(), config, out);
     }
 
     /// Requests the creation of the share group state topic or, by any other name, of a dead-letter topic.
-    pub fn create_for_share_groups(
-        &mut self,
-        name: &str,
-        controller: Option<NodeId>,
-        config: &BrokerConfig,
-        out: &mut Outbox,
-    ) {
+    pub fn create_for_share_groups(&mut self, name: &str, config: &BrokerConfig, out: &mut Outbox) {
         let mut topic = auto_created_topic(&TopicName(text(name)), config);
         if name != SHARE_STATE_TOPIC {
             topic.configs.push(value(ACCEPTS_DEAD_LETTERS, true));
         }
-        self.send_request(vec![topic], controller, config, out);
+        self.send_request(vec![topic], config, out);
     }
 
-    fn send_request(
-        &mut self,
-        mut topics: Vec<CreatableTopic>,
-        controller: Option<NodeId>,
-        config: &BrokerConfig,
-        out: &mut Outbox,
-    ) {
+    fn send_request(&mut self, mut topics: Vec<CreatableTopic>, config: &BrokerConfig, out: &mut Outbox) {
         topics.retain(|topic| !self.in_flight.values().flatten().any(|requested| *requested == topic.name));
         if topics.is_empty() {
             return;
         }
-        let Some(to) = controller else { return };
         let timeout_ms = i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         self.calls += 1;
         let id = FIRST_CALL + self.calls;
         self.in_flight.insert(id, topics.iter().map(|topic| topic.name.clone()).collect());
-        out.call(Call {
-            caller: Caller::Forward,
-            id,
-            to,
-            listener: Listener::Controller,
-            request: CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(timeout_ms).into(),
-            timeout: config.request_timeout,
-        });
+        let request = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(timeout_ms);
+        out.call_controller(Caller::Forward, id, request);
     }
 
     /// Marks a CreateTopics call as complete, whatever its result.

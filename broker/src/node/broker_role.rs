@@ -6,6 +6,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::auto_topic_creation::AutoTopicCreator;
 use super::channels::CompletedCall;
+use super::controller_channels::ControllerChannels;
 use super::coordinator_loads::CoordinatorLoads;
 use super::forward::Forwarder;
 use super::log_recovery::LogRecovery;
@@ -50,6 +51,7 @@ pub(super) struct BrokerRole {
     pub producer_quota: ClientQuotaManager,
     pub forwarder: Forwarder,
     pub controller: Option<NodeId>,
+    pub controller_channels: ControllerChannels,
     /// How long this broker takes to close after the controller approves its shutdown.
     pub shutdown_time: Duration,
 }
@@ -96,10 +98,11 @@ impl BrokerRole {
             verifications: Verifications::new(&config.broker),
             topics: AutoTopicCreator::default(),
             metadata_cache: MetadataResponseCache::default(),
-            producer_ids: ProducerIdManager::new(config.node_id, config.broker.request_timeout),
+            producer_ids: ProducerIdManager::new(config.node_id),
             producer_quota: ClientQuotaManager::new(QuotaKey::ProducerByteRate, &config.broker),
-            forwarder: Forwarder::new(config.node_id, config.broker.request_timeout),
+            forwarder: Forwarder::new(config.node_id),
             controller: None,
+            controller_channels: ControllerChannels::new(config),
             shutdown_time: config.delays.shutdown.sample(&mut rng),
         };
         Ok((broker, rng))
@@ -143,10 +146,9 @@ impl BrokerRole {
         call(&mut self.replica, &mut Scope { image: &self.image, now, disk, out });
     }
 
-    pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
+    pub fn set_controller(&mut self, controller: Option<NodeId>) {
         self.controller = controller;
-        self.replica.set_controller(controller, now, out);
-        self.poll(now, out);
+        self.controller_channels.set_controller(controller);
     }
 
     /// Handles the result of a call made by one of the broker's components.
@@ -182,7 +184,7 @@ impl BrokerRole {
             }
             Caller::ShareGroupState => self
                 .with_groups(now, disk, out, |groups, scope| groups.handle_share_result(id, result, scope)),
-            Caller::Raft | Caller::Lifecycle | Caller::ControllerChannel => {}
+            Caller::Raft | Caller::Lifecycle | Caller::ControlledShutdown | Caller::ControllerChannel => {}
         }
         self.poll(now, out);
     }
@@ -215,7 +217,7 @@ impl BrokerRole {
 
     /// Requests a block of producer ids if a client is waiting for one.
     pub fn poll(&mut self, now: Instant, out: &mut Outbox) {
-        self.producer_ids.poll(self.controller, self.broker_epoch, now, out);
+        self.producer_ids.poll(self.broker_epoch, now, out);
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {

@@ -1,25 +1,24 @@
 //! This node's outgoing connections, one per (caller, peer), with correlation ids and request timeouts.
 //!
-//! Differs from Kafka: connections between nodes have no reconnect backoff. A request whose connection cannot
-//! be opened fails immediately, and each sender has its own retry backoff.
+//! As in Kafka's `InterBrokerSendThread`, a request has its timeout once while it waits for its connection, and again
+//! from the moment when it is sent.
+//!
+//! Differs from Kafka: the reconnect backoff is left to the callers, each of which has its own retry backoff.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 
 use crate::collections::VecMap;
+use crate::config::BrokerConfig;
 use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Effect, Effects};
 use crate::rpc::{Call, CallError, CallResult, Caller};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::timing::ProcessTiming;
+use crate::wire::messages::ApiVersionsRequest;
 use crate::wire::{self, ApiKey, StrBytes};
-
-/// `socket.connection.setup.timeout.ms`, which doubles with each failed attempt (KIP-601).
-const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
-/// `socket.connection.setup.timeout.max.ms`.
-const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 /// The key of one caller's connection to one peer.
 type ChannelKey = (Caller, NodeId);
@@ -32,12 +31,23 @@ struct InFlight {
     version: i16,
 }
 
+/// How far a connection has been established.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum State {
+    Connecting,
+    /// The connection is open, and waits for the response to ApiVersions.
+    CheckingVersions,
+    Ready,
+}
+
 #[derive(Debug)]
 struct Channel {
     connection: ConnectionId,
-    is_open: bool,
-    /// The frames of `in_flight`, until the connection opens.
-    unsent: Vec<Bytes>,
+    state: State,
+    /// The timeout of ApiVersions, which is that of the call for which the connection was opened.
+    timeout: Duration,
+    /// The frames of `in_flight` with their timeouts, until the connection is ready.
+    unsent: Vec<(Bytes, Duration)>,
     in_flight: VecDeque<InFlight>,
 }
 
@@ -61,10 +71,12 @@ pub struct Channels {
     channels: VecMap<ChannelKey, Channel>,
     by_connection: VecMap<ConnectionId, ChannelKey>,
     deadlines: TimerQueue<(ChannelKey, i32)>,
-    /// When each attempt to connect is given up.
+    /// When each connection that is not ready is given up.
     setup_deadlines: TimerQueue<ChannelKey>,
     /// The attempts to connect that have failed since the last one that succeeded.
     failed_attempts: VecMap<ChannelKey, u32>,
+    /// The time that a first attempt to connect may take, and the time that any may take.
+    setup_timeouts: (Duration, Duration),
     timing: ProcessTiming,
     next_connection: u64,
     next_correlation: i32,
@@ -72,7 +84,7 @@ pub struct Channels {
 
 impl Channels {
     /// Creates an empty set of connections. `client_id` is sent in this node's requests.
-    pub fn new(client_id: String, timing: ProcessTiming) -> Self {
+    pub fn new(client_id: String, config: &BrokerConfig, timing: ProcessTiming) -> Self {
         Channels {
             client_id: StrBytes::from_string(client_id),
             channels: VecMap::new(),
@@ -80,6 +92,7 @@ impl Channels {
             deadlines: TimerQueue::default(),
             setup_deadlines: TimerQueue::default(),
             failed_attempts: VecMap::new(),
+            setup_timeouts: (config.connection_setup_timeout, config.connection_setup_timeout_max),
             timing,
             next_connection: 0,
             next_correlation: 0,
@@ -112,24 +125,30 @@ impl Channels {
         };
         if !self.channels.contains_key(&key) {
             let Some(to) = address else { return fail(CallError::Disconnected) };
-            self.open(key, to, now, out);
+            self.open(key, to, call.timeout, now, out);
         }
         let channel = self.channels.get_mut(&key)?;
         channel.in_flight.push_back(InFlight { correlation_id, id: call.id, api_key, version });
         self.deadlines.schedule((key, correlation_id), now + call.timeout);
-        if channel.is_open {
+        if channel.state == State::Ready {
             out.push(Effect::Send { connection: channel.connection, frame });
         } else {
-            channel.unsent.push(frame);
+            channel.unsent.push((frame, call.timeout));
         }
         None
     }
 
-    fn open(&mut self, key: ChannelKey, to: Address, now: Instant, out: &mut Effects) {
+    fn open(&mut self, key: ChannelKey, to: Address, timeout: Duration, now: Instant, out: &mut Effects) {
         self.next_connection += 1;
         self.setup_deadlines.schedule(key, now + self.setup_timeout(key));
         let connection = ConnectionId::outgoing(self.next_connection);
-        let channel = Channel { connection, is_open: false, unsent: Vec::new(), in_flight: VecDeque::new() };
+        let channel = Channel {
+            connection,
+            state: State::Connecting,
+            timeout,
+            unsent: Vec::new(),
+            in_flight: VecDeque::new(),
+        };
         self.channels.insert(key, channel);
         self.by_connection.insert(connection, key);
         out.push(Effect::Connect { connection, to });
@@ -138,20 +157,34 @@ impl Channels {
     /// Returns how long the next attempt to connect may take, with Kafka's jitter of 20 %.
     fn setup_timeout(&self, key: ChannelKey) -> Duration {
         let failures = self.failed_attempts.get(&key).copied().unwrap_or(0);
-        let timeout = (SETUP_TIMEOUT * (1 << failures.min(2))).min(SETUP_TIMEOUT_MAX);
+        let (first, max) = self.setup_timeouts;
+        let timeout = (first * (1 << failures.min(20))).min(max);
         let percent = self.timing.random(self.next_connection).map_or(100, |random| 80 + random % 41);
-        (timeout * percent as u32 / 100).min(SETUP_TIMEOUT_MAX)
+        (timeout * percent as u32 / 100).min(max)
     }
 
-    /// Handles an established connection by sending the frames queued for it.
-    pub fn opened(&mut self, connection: ConnectionId, out: &mut Effects) {
-        let Some(key) = self.by_connection.get(&connection) else { return };
-        let Some(channel) = self.channels.get_mut(key) else { return };
-        channel.is_open = true;
-        self.setup_deadlines.cancel(key);
-        self.failed_attempts.remove(key);
-        for frame in channel.unsent.drain(..) {
-            out.push(Effect::Send { connection, frame });
+    /// Handles an established connection by asking for the peer's versions, or else by sending the queued frames.
+    pub fn opened(&mut self, connection: ConnectionId, now: Instant, out: &mut Effects) {
+        let Some(&key) = self.by_connection.get(&connection) else { return };
+        let Some(channel) = self.channels.get_mut(&key) else { return };
+        self.failed_attempts.remove(&key);
+        if !key.0.discovers_versions() {
+            return self.become_ready(key, now, out);
+        }
+        channel.state = State::CheckingVersions;
+        self.setup_deadlines.schedule(key, now + channel.timeout);
+        let request = ApiVersionsRequest::default().into();
+        let frame = wire::encode_request(&request, 0, 0, &self.client_id).expect("version 0 has no fields");
+        out.push(Effect::Send { connection, frame });
+    }
+
+    fn become_ready(&mut self, key: ChannelKey, now: Instant, out: &mut Effects) {
+        let Some(channel) = self.channels.get_mut(&key) else { return };
+        channel.state = State::Ready;
+        self.setup_deadlines.cancel(&key);
+        for (call, (frame, timeout)) in channel.in_flight.iter().zip(channel.unsent.drain(..)) {
+            self.deadlines.schedule((key, call.correlation_id), now + timeout);
+            out.push(Effect::Send { connection: channel.connection, frame });
         }
     }
 
@@ -168,10 +201,15 @@ impl Channels {
         &mut self,
         connection: ConnectionId,
         frame: Bytes,
+        now: Instant,
         out: &mut Effects,
     ) -> Vec<CompletedCall> {
         let Some(&key) = self.by_connection.get(&connection) else { return Vec::new() };
         let Some(channel) = self.channels.get_mut(&key) else { return Vec::new() };
+        if channel.state == State::CheckingVersions {
+            self.become_ready(key, now, out);
+            return Vec::new();
+        }
         let Some(request) = channel.in_flight.pop_front() else {
             return self.close(key, CallError::Unreadable, out);
         };
@@ -208,7 +246,7 @@ impl Channels {
         let is_late = |call: &InFlight| call.correlation_id == correlation_id;
         let Some(index) = channel.in_flight.iter().position(is_late) else { return Vec::new() };
         let id = channel.in_flight[index].id;
-        if !channel.is_open {
+        if channel.state != State::Ready {
             channel.in_flight.remove(index);
             channel.unsent.remove(index);
             return vec![CompletedCall { caller: key.0, id, from: key.1, result: Err(CallError::TimedOut) }];
@@ -247,8 +285,8 @@ impl Channels {
     fn drop_channel(&mut self, key: ChannelKey, error: CallError) -> Vec<CompletedCall> {
         let Some(channel) = self.channels.remove(&key) else { return Vec::new() };
         self.by_connection.remove(&channel.connection);
-        if !channel.is_open {
-            self.setup_deadlines.cancel(&key);
+        self.setup_deadlines.cancel(&key);
+        if channel.state == State::Connecting {
             *self.failed_attempts.entry(key).or_default() += 1;
         }
         let mut completed = Vec::with_capacity(channel.in_flight.len());
@@ -283,21 +321,37 @@ mod tests {
 
     #[test]
     fn calls_wait_for_the_connection_and_reuse_it() {
-        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
+        let mut channels = Channels::new("n".into(), &BrokerConfig::default(), ProcessTiming::REGULAR);
         let mut out = Effects::default();
         assert!(channels.call(call(1), address(), Instant(0), &mut out).is_none());
         assert!(channels.call(call(2), address(), Instant(0), &mut out).is_none());
         let [Effect::Connect { connection, .. }] = out.list[..] else { panic!("one connection") };
-        channels.opened(connection, &mut out);
-        assert_eq!(out.list.len(), 3);
+        channels.opened(connection, Instant(0), &mut out);
+        assert_eq!(out.list.len(), 2, "only ApiVersions is sent");
+        assert!(channels.received(connection, Bytes::new(), Instant(4_000), &mut out).is_empty());
+        assert_eq!(out.list.len(), 4);
+        assert_eq!(channels.next_deadline(), Some(Instant(14_000)), "the timeouts count from the sending");
+    }
+
+    #[test]
+    fn a_connection_is_closed_if_api_versions_times_out() {
+        let mut channels = Channels::new("n".into(), &BrokerConfig::default(), ProcessTiming::REGULAR);
+        let mut out = Effects::default();
+        channels.call(call(1), address(), Instant(0), &mut out);
+        channels.opened(ConnectionId::outgoing(1), Instant(3_000), &mut out);
+        assert_eq!(channels.expire(Instant(10_000), &mut out).len(), 1);
+        assert!(matches!(out.list.last(), Some(Effect::Send { .. })));
+        channels.expire(Instant(13_000), &mut out);
+        assert!(matches!(out.list.last(), Some(Effect::Close { .. })));
     }
 
     #[test]
     fn a_timeout_fails_every_call_on_the_connection() {
-        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
+        let mut channels = Channels::new("n".into(), &BrokerConfig::default(), ProcessTiming::REGULAR);
         let mut out = Effects::default();
         channels.call(call(1), address(), Instant(0), &mut out);
-        channels.opened(ConnectionId::outgoing(1), &mut out);
+        channels.opened(ConnectionId::outgoing(1), Instant(0), &mut out);
+        channels.received(ConnectionId::outgoing(1), Bytes::new(), Instant(0), &mut out);
         channels.call(call(2), address(), Instant(5_000), &mut out);
         assert_eq!(channels.next_deadline(), Some(Instant(10_000)));
         let completed = channels.expire(Instant(10_000), &mut out);
@@ -308,7 +362,7 @@ mod tests {
 
     #[test]
     fn an_attempt_to_connect_outlasts_its_calls_and_takes_longer_each_time() {
-        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
+        let mut channels = Channels::new("n".into(), &BrokerConfig::default(), ProcessTiming::REGULAR);
         let mut out = Effects::default();
         let mut now = Instant(0);
         for seconds in [10, 20, 30, 30] {
@@ -323,7 +377,7 @@ mod tests {
 
     #[test]
     fn an_unknown_address_fails_at_once() {
-        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
+        let mut channels = Channels::new("n".into(), &BrokerConfig::default(), ProcessTiming::REGULAR);
         let completed = channels.call(call(1), None, Instant(0), &mut Effects::default()).unwrap();
         assert_eq!(completed.result, Err(CallError::Disconnected));
     }

@@ -2,17 +2,13 @@
 //!
 //! Differs from Kafka: there is no Envelope request (KIP-590), since a broker authorizes an admin request
 //! before it forwards it.
-//!
-//! Differs from Kafka: an admin request that cannot be forwarded to the controller fails with NOT_CONTROLLER,
-//! which clients retry.
 
 use crate::collections::VecMap;
-use crate::controller::not_controller::not_controller;
+use crate::controller::not_controller::rejection;
 use crate::ids::{NodeId, Uuid};
-use crate::io::{ConnectionId, Listener};
+use crate::io::ConnectionId;
 use crate::metadata::ResourceType;
-use crate::rpc::{Call, CallResult, Caller, Outbox, Outgoing, ReplyTo};
-use crate::time::Duration;
+use crate::rpc::{CallResult, Caller, Outbox, Outgoing, ReplyTo};
 use crate::wire::messages::DescribeQuorumResponse;
 use crate::wire::messages::delete_topics_request::DeleteTopicState;
 use crate::wire::messages::incremental_alter_configs_request::AlterConfigsResource;
@@ -36,35 +32,26 @@ struct ForwardedRequest {
 #[derive(Debug)]
 pub struct Forwarder {
     node_id: NodeId,
-    request_timeout: Duration,
     next_call: u64,
     forwarded: VecMap<u64, ForwardedRequest>,
 }
 
 impl Forwarder {
     /// Creates a forwarder with no requests in flight.
-    pub fn new(node_id: NodeId, request_timeout: Duration) -> Self {
-        Forwarder { node_id, request_timeout, next_call: 0, forwarded: VecMap::new() }
+    pub fn new(node_id: NodeId) -> Self {
+        Forwarder { node_id, next_call: 0, forwarded: VecMap::new() }
     }
 
-    /// Forwards a client's request, or responds with NOT_CONTROLLER if no controller is known.
-    pub fn forward(&mut self, to: ReplyTo, request: Request, controller: Option<NodeId>, out: &mut Outbox) {
+    /// Forwards a client's request.
+    pub fn forward(&mut self, to: ReplyTo, request: Request, out: &mut Outbox) {
         let mut request = to_latest_version(request, to.api_version);
-        let Some(controller) = controller else { return respond_not_controller(to, &request, out) };
         let refused = refuse_other_brokers(&mut request, self.node_id);
         self.next_call += 1;
-        out.call(Call {
-            caller: Caller::Forward,
-            id: self.next_call,
-            to: controller,
-            listener: Listener::Controller,
-            request: request.clone(),
-            timeout: self.request_timeout,
-        });
+        out.call_controller(Caller::Forward, self.next_call, request.clone());
         self.forwarded.insert(self.next_call, ForwardedRequest { to, request, refused });
     }
 
-    /// Sends the client the controller's response, or NOT_CONTROLLER if the call failed.
+    /// Sends the client the controller's response, or REQUEST_TIMED_OUT if the channel has given the request up.
     pub fn handle_result(&mut self, id: u64, result: CallResult, out: &mut Outbox) {
         let Some(forwarded) = self.forwarded.remove(&id) else { return };
         match result {
@@ -77,7 +64,7 @@ impl Forwarder {
                     to_client_version(forwarded.to.api_version, &forwarded.request, response),
                 );
             }
-            Err(_) => respond_not_controller(forwarded.to, &forwarded.request, out),
+            Err(_) => respond_timed_out(forwarded.to, &forwarded.request, out),
         }
     }
 
@@ -169,10 +156,10 @@ fn to_client_version(version: i16, request: &Request, response: Response) -> Res
     }
 }
 
-/// Responds with NOT_CONTROLLER. Only controller requests are forwarded, so any other request closes the
-/// connection.
-fn respond_not_controller(to: ReplyTo, request: &Request, out: &mut Outbox) {
-    match not_controller(LATEST, request) {
+/// Responds with REQUEST_TIMED_OUT (`ForwardingManagerImpl`). Only controller requests are forwarded, so any other
+/// request closes the connection.
+fn respond_timed_out(to: ReplyTo, request: &Request, out: &mut Outbox) {
+    match rejection(LATEST, request, ErrorCode::RequestTimedOut) {
         Some(refusal) => out.reply(to, to_client_version(to.api_version, request, refusal)),
         None => out.list.push(Outgoing::Disconnect { to }),
     }

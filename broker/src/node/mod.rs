@@ -13,6 +13,7 @@
 //! | `route.rs` | dispatches a request to its handler, as listed by `apis!` in [`crate::wire`] |
 //! | `server.rs` | incoming connections: one request at a time, in order |
 //! | `channels.rs` | outgoing connections: correlation ids, timeouts |
+//! | `controller_channels.rs` | which controller gets a request, and when the request is sent again |
 //! | `throttle.rs` | mutes clients that exceed their quota (QUO-1) |
 //! | `broker_role.rs` | the components of a node with the broker role |
 //! | `control_plane.rs` | the interface to the control plane |
@@ -40,6 +41,7 @@ mod auto_topic_creation;
 mod broker_role;
 mod channels;
 mod control_plane;
+mod controller_channels;
 mod coordinator_loads;
 mod coordinators;
 mod describe_client_quotas;

@@ -80,7 +80,7 @@ impl Node {
                 (Box::new(plane), Some(broker))
             }
         };
-        let channels = Channels::new(format!("node-{}", config.node_id), config.timing);
+        let channels = Channels::new(format!("node-{}", config.node_id), &config.broker, config.timing);
         let mut nonces = ChaCha8Rng::seed_from_u64(seed);
         nonces.set_stream(u64::MAX);
         let mut node = Node {
@@ -135,10 +135,10 @@ impl Node {
                     self.config.security.as_ref().map(|config| Session::new(&peer, config.sasl.is_some()));
                 self.accepted(connection, Listener::Client, session, out);
             }
-            Input::ConnectionOpened { connection } => self.channels.opened(connection, out),
+            Input::ConnectionOpened { connection } => self.channels.opened(connection, now, out),
             Input::ConnectionClosed { connection } => self.connection_closed(connection, now, disk),
             Input::FrameReceived { connection, frame } if connection.is_outgoing() => {
-                let finished = self.channels.received(connection, frame, out);
+                let finished = self.channels.received(connection, frame, now, out);
                 self.finish_calls(finished, now, disk);
             }
             Input::FrameReceived { connection, frame } => {
@@ -183,7 +183,10 @@ impl Node {
         if self.is_halted {
             return None;
         }
-        let broker = self.broker.as_ref().and_then(BrokerRole::next_deadline);
+        let broker = self
+            .broker
+            .as_ref()
+            .and_then(|broker| earliest(broker.next_deadline(), broker.controller_channels.next_deadline()));
         let deadline = earliest(self.control.next_deadline(), self.channels.next_deadline());
         let deadline = earliest(deadline, earliest(self.server.next_deadline(), self.slow_appends.due_at));
         earliest(deadline, earliest(broker, self.deleted_files.next_deadline()))
@@ -288,14 +291,30 @@ impl Node {
 
     fn finish_calls(&mut self, finished: Vec<CompletedCall>, now: Instant, disk: &mut dyn Disk) {
         for call in finished {
-            if let Some(call) = self.admit_result(call, now, disk) {
+            let call = match &mut self.broker {
+                Some(broker) => broker.controller_channels.handle_result(call, now, &mut self.outbox),
+                None => Some(call),
+            };
+            if let Some(call) = call.and_then(|call| self.admit_result(call, now, disk)) {
                 self.finish_call(call, now, disk);
             }
+        }
+        self.poll_controller_channels(now, disk);
+    }
+
+    /// Sends the requests to the controller that are due, and fails those that have been given up.
+    fn poll_controller_channels(&mut self, now: Instant, disk: &mut dyn Disk) {
+        let Some(broker) = &mut self.broker else { return };
+        for call in broker.controller_channels.poll(now, &mut self.outbox) {
+            self.finish_call(call, now, disk);
         }
     }
 
     pub(super) fn finish_call(&mut self, call: CompletedCall, now: Instant, disk: &mut dyn Disk) {
-        if matches!(call.caller, Caller::Raft | Caller::Lifecycle | Caller::ControllerChannel) {
+        if matches!(
+            call.caller,
+            Caller::Raft | Caller::Lifecycle | Caller::ControlledShutdown | Caller::ControllerChannel
+        ) {
             self.with_control(now, disk, |control, cx| control.handle_result(call, cx));
         } else if let Some(broker) = &mut self.broker {
             broker.handle_result(call, now, disk, &mut self.outbox);
@@ -369,21 +388,22 @@ impl Node {
                     self.finish_calls(vec![failed], now, disk);
                 }
             }
+            Outgoing::CallController(call) => {
+                if let Some(broker) = &mut self.broker {
+                    broker.controller_channels.submit(call, now);
+                }
+                self.poll_controller_channels(now, disk);
+            }
             Outgoing::CloseChannel { caller, to } => self.channels.abandon(caller, to, out),
             Outgoing::CreateShareTopic { name } => {
                 if let Some(broker) = &mut self.broker {
-                    broker.topics.create_for_share_groups(
-                        &name,
-                        broker.controller,
-                        &self.config.broker,
-                        &mut self.outbox,
-                    );
+                    broker.topics.create_for_share_groups(&name, &self.config.broker, &mut self.outbox);
                 }
             }
             Outgoing::CreateRemoteMetadataTopic => {
                 if let Some(broker) = &mut self.broker {
                     let name = TopicName(super::api::text(REMOTE_METADATA_TOPIC));
-                    broker.topics.create(&[name], broker.controller, &self.config.broker, &mut self.outbox);
+                    broker.topics.create(&[name], &self.config.broker, &mut self.outbox);
                 }
             }
             Outgoing::RemoveFile { path, delay } => self.deleted_files.schedule(path, now + delay),

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 
 use crate::ids::{BrokerEpoch, NodeId, ProducerId};
-use crate::io::Listener;
-use crate::rpc::{Call, CallResult, Caller, Outbox, ReplyTo};
+use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
 use crate::wire::messages::{AllocateProducerIdsRequest, BrokerId, InitProducerIdResponse};
 use crate::wire::{NO_ERROR, Response};
@@ -17,7 +16,6 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub struct ProducerIdManager {
     node_id: NodeId,
-    request_timeout: Duration,
     next: ProducerId,
     end: ProducerId,
     waiting: VecDeque<ReplyTo>,
@@ -31,10 +29,9 @@ pub struct ProducerIdManager {
 
 impl ProducerIdManager {
     /// Creates a producer id manager that has no block of ids yet.
-    pub fn new(node_id: NodeId, request_timeout: Duration) -> Self {
+    pub fn new(node_id: NodeId) -> Self {
         ProducerIdManager {
             node_id,
-            request_timeout,
             next: 0,
             end: 0,
             waiting: VecDeque::new(),
@@ -79,27 +76,17 @@ impl ProducerIdManager {
     }
 
     /// Requests a block of producer ids from the controller if one is needed and no request is in flight.
-    /// Called on every step of the node, so it also clears an expired backoff, even if there is no
-    /// controller.
-    pub fn poll(&mut self, controller: Option<NodeId>, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
+    pub fn poll(&mut self, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
         self.retry_at = self.retry_at.filter(|at| *at > now);
-        let (Some(to), true, None, None) = (controller, self.needs_block(), self.in_flight, self.retry_at)
-        else {
+        if !self.needs_block() || self.in_flight.is_some() || self.retry_at.is_some() {
             return;
-        };
+        }
         self.next_call += 1;
         self.in_flight = Some(self.next_call);
         let request = AllocateProducerIdsRequest::default()
             .with_broker_id(BrokerId(self.node_id.0))
             .with_broker_epoch(epoch);
-        out.call(Call {
-            caller: Caller::Forward,
-            id: self.next_call,
-            to,
-            listener: Listener::Controller,
-            request: request.into(),
-            timeout: self.request_timeout,
-        });
+        out.call_controller(Caller::Forward, self.next_call, request);
     }
 
     /// Handles the result of an AllocateProducerIds call. A failure is retried after a backoff.
@@ -138,28 +125,21 @@ impl ProducerIdManager {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::io::Listener;
     use crate::rpc::CallError;
     use crate::testing::reply_to;
     use crate::wire::ApiKey;
 
-    /// Regression test: an isolated broker kept returning an expired backoff as its next deadline.
     #[test]
-    fn an_expired_backoff_is_not_a_deadline_even_without_a_controller() {
-        let mut ids = ProducerIdManager::new(NodeId(1), Duration::from_secs(30));
+    fn a_failed_request_is_sent_again_after_the_backoff() {
+        let mut ids = ProducerIdManager::new(NodeId(1));
         let mut out = Outbox::default();
-        let to = reply_to(ApiKey::InitProducerId, 5, Listener::Client);
-        ids.init(to, &mut out);
-        ids.poll(Some(NodeId(9)), 1, Instant(0), &mut out);
+        ids.init(reply_to(ApiKey::InitProducerId, 5, Listener::Client), &mut out);
+        ids.poll(1, Instant(0), &mut out);
         ids.handle_result(FIRST_CALL + 1, Err(CallError::TimedOut), Instant(0), &mut out);
-        let due = ids.next_deadline().expect("a retry is scheduled");
-        assert_eq!(due, Instant(0) + RETRY_BACKOFF);
-        ids.poll(None, 1, due, &mut out);
-        assert_eq!(ids.next_deadline(), None);
-        ids.poll(Some(NodeId(9)), 1, due, &mut out);
-        assert_eq!(
-            ids.in_flight,
-            Some(FIRST_CALL + 2),
-            "the request is sent as soon as there is a controller"
-        );
+        let due = Instant(0) + RETRY_BACKOFF;
+        assert_eq!(ids.next_deadline(), Some(due));
+        ids.poll(1, due, &mut out);
+        assert_eq!((ids.next_deadline(), out.list.len()), (None, 2));
     }
 }

@@ -70,7 +70,7 @@ impl Node {
                     missing = groups.handle(to, request, client, scope);
                 });
                 if missing.iter().all(|topic| permits(access.as_ref(), ApiKey::CreateTopics, &topic.name)) {
-                    broker.topics.create_for_streams(&missing, broker.controller, &self.config.broker, out);
+                    broker.topics.create_for_streams(&missing, &self.config.broker, out);
                 }
             }
             (Some(Component::Transactions), Some(broker)) => {
@@ -83,7 +83,7 @@ impl Node {
                 })
             }
             (Some(Component::Relay), Some(broker)) => {
-                broker.forwarder.forward(to, request, broker.controller, out);
+                broker.forwarder.forward(to, request, out);
             }
             _ => out.list.push(Outgoing::Disconnect { to }),
         }
@@ -129,7 +129,7 @@ impl Node {
                 }
                 let image = &broker.image;
                 let config = &self.config.broker;
-                broker.topics.create_missing(&request, image, broker.controller, config, out);
+                broker.topics.create_missing(&request, image, config, out);
                 broker.metadata_cache.respond(
                     to,
                     *request,
@@ -157,7 +157,7 @@ impl Node {
             Request::FindCoordinator(request) => {
                 if let Some(topic) = missing_topic(&request, to.api_version, &broker.image) {
                     let name = TopicName(StrBytes::from_static_str(topic));
-                    broker.topics.create(&[name], broker.controller, &self.config.broker, out);
+                    broker.topics.create(&[name], &self.config.broker, out);
                 }
                 find_coordinator(to, &request, &broker.image, out);
             }

@@ -229,7 +229,7 @@ impl BrokerRole {
         if let Some(topics) = &mut creatable.topics {
             topics.retain(|topic| !topic.topic_id.is_nil() || topic.name.as_ref().is_some_and(may_create));
         }
-        self.topics.create_missing(&creatable, &self.image, self.controller, &config.broker, out);
+        self.topics.create_missing(&creatable, &self.image, &config.broker, out);
         let mut response =
             api::metadata(request, to.api_version, &config.cluster_id, &self.image, config.timing);
         let creates = request.allow_auto_topic_creation && config.broker.auto_create_topics;

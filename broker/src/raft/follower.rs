@@ -27,7 +27,8 @@ pub struct Fetcher {
     download: Option<SnapshotDownload>,
     /// A fetched snapshot that is being written to disk. It replaces the log once it is durable.
     pending_install: Option<SnapshotId>,
-    /// Whether an observer is fetching from random voters to discover the leader, after a fetch timeout.
+    /// Whether an observer's fetch goes to a random voter, because its last one to the leader has failed. The one after
+    /// that goes to the leader again (`KafkaRaftClient.maybeSendFetchToBestNode`).
     is_discovering: bool,
 }
 
@@ -217,12 +218,6 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Handles an observer's fetch timeout: it starts fetching from random voters to discover the leader.
-    pub fn discover_leader(&mut self, state: &RaftState, now: Instant) {
-        self.fetcher = Fetcher { is_discovering: true, ..Fetcher::new(now) };
-        self.fetch_deadline = now + state.timing.fetch_timeout;
-    }
-
     /// Handles the response to the in-flight fetch, if it comes from the leader.
     ///
     /// # Errors
@@ -237,6 +232,7 @@ impl Follower {
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
         let fetch_offset = self.fetcher.finish(state, now);
+        let was_discovering = std::mem::take(&mut self.fetcher.is_discovering);
         let is_of_this_epoch = |response: &RaftResponse| {
             response.head().leadership.is_none_or(|reported| reported.epoch == state.quorum.epoch)
         };
@@ -247,7 +243,6 @@ impl Follower {
                 if fetched.head.error == NO_ERROR && fetch_offset == Some(state.log.end()) =>
             {
                 self.has_fetched = true;
-                self.fetcher.is_discovering = false;
                 let fetch_now = self.fetcher.apply_fetched(fetched, state, now, disk)?;
                 state.deliver_committed(disk)?;
                 fetch_now
@@ -262,7 +257,10 @@ impl Follower {
                 }
                 self.fetcher.on_snapshot_chunk(&chunk, state, disk)?
             }
-            _ => return Ok(()),
+            _ => {
+                self.fetcher.is_discovering = !was_discovering && !state.membership.is_voter();
+                return Ok(());
+            }
         };
         self.fetch_deadline = now + state.timing.fetch_timeout;
         if fetch_now {
@@ -441,8 +439,9 @@ mod tests {
         harness.result(&sent, Ok(super::super::fetch_messages::fetch_response(response, at, None).into()));
         let fetch = calls(&harness.sync()).pop().unwrap();
         assert_eq!(fetch.to, TWO);
-        let again = harness.tick();
-        assert_eq!(calls(&again).len(), 1, "after the fetch timeout the observer tries another voter");
+        assert_eq!(calls(&harness.tick()).len(), 0, "the fetch is still in flight");
+        harness.result(&fetch, Err(crate::rpc::CallError::TimedOut));
+        assert_eq!(calls(&harness.tick()).len(), 1, "the observer tries any voter");
         assert_eq!(harness.raft.epoch(), 5);
     }
 
@@ -457,7 +456,9 @@ mod tests {
         };
         let sent = calls(&harness.sync()).pop().unwrap();
         harness.result(&sent, refuses());
-        assert_eq!(calls(&harness.sync()).pop().map(|fetch| fetch.to), Some(leader));
+        let first = calls(&harness.sync()).pop().unwrap();
+        assert_eq!(first.to, leader);
+        harness.result(&first, Err(crate::rpc::CallError::TimedOut));
         let mut sent = Vec::new();
         for _ in 0..40 {
             for call in calls(&harness.tick()) {

@@ -172,7 +172,8 @@ impl Role {
                 if state.membership.is_voter() {
                     self.start_election(0, state, now)
                 } else {
-                    follower.discover_leader(state, now)
+                    // An observer stays with its leader, and asks other voters only when a fetch fails.
+                    follower.fetch_deadline = now + state.timing.fetch_timeout
                 }
             }
             Role::Prospective(prospective) if prospective.election_deadline <= now => {

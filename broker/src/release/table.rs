@@ -41,6 +41,9 @@ pub struct Behaviour {
     /// Whether the transaction coordinator takes a partition without a leader for a deleted one, and completes a
     /// transaction without its marker there (KAFKA-20734).
     pub skips_markers: bool,
+    /// Whether a broker waits half of `broker.session.timeout.ms` for the response to a heartbeat (KAFKA-14392).
+    /// Otherwise it waits `broker.heartbeat.interval.ms`.
+    pub heartbeat_waits_half_session: bool,
     /// Whether brokers can run in ZooKeeper mode in the simulator.
     pub has_zookeeper_mode: bool,
 }
@@ -77,20 +80,32 @@ const V3_7: Behaviour = Behaviour {
     has_coordinator_runtime: false,
     defers_topic_defaults: false,
     skips_markers: false,
+    heartbeat_waits_half_session: true,
     has_zookeeper_mode: false,
 };
 const V3_8: Behaviour = Behaviour { reassignment_awaits_all_replicas: true, ..V3_7 };
-const V3_9: Behaviour =
-    Behaviour { elects_uncleanly: true, counts_unclean_elections: true, has_zookeeper_mode: true, ..V3_8 };
+const V3_9: Behaviour = Behaviour {
+    heartbeat_waits_half_session: false,
+    elects_uncleanly: true,
+    counts_unclean_elections: true,
+    has_zookeeper_mode: true,
+    ..V3_8
+};
 const V4_0: Behaviour = Behaviour {
     has_pre_vote: true,
     session_outlasts_fencing: true,
     has_periodic_elections: true,
     has_coordinator_runtime: true,
+    heartbeat_waits_half_session: true,
     has_zookeeper_mode: false,
     ..V3_9
 };
-const V4_1: Behaviour = Behaviour { upgrades_static_quorum: true, has_broker_state_metrics: true, ..V4_0 };
+const V4_1: Behaviour = Behaviour {
+    heartbeat_waits_half_session: false,
+    upgrades_static_quorum: true,
+    has_broker_state_metrics: true,
+    ..V4_0
+};
 const V4_3: Behaviour = Behaviour {
     reassignment_awaits_all_replicas: false,
     defers_topic_defaults: true,

@@ -4,10 +4,9 @@
 use crate::collections::VecMap;
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{BrokerEpoch, NodeId, TopicId};
-use crate::io::Listener;
 use crate::replica::PartitionKey;
 use crate::replica::partition::{IsrProposal, IsrResponse};
-use crate::rpc::{Call, CallResult, Caller, Outbox};
+use crate::rpc::{CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant};
 use crate::wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use crate::wire::messages::{AlterPartitionRequest, AlterPartitionResponse};
@@ -23,17 +22,12 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// controller may have applied it. It is resent instead (REP-9).
 #[derive(Debug, Default)]
 pub struct AlterPartitionManager {
-    /// Whether the known bug R23 is enabled: any AlterPartition response is treated as the response to the
-    /// current proposal.
+    /// Whether the known bug R23 is enabled: a new proposal is sent while another is in flight, and any
+    /// AlterPartition response is treated as the response to the current proposal.
     accepts_any_response: bool,
     waiting: VecMap<PartitionKey, IsrProposal>,
     in_flight: Option<InFlight>,
     calls: u64,
-    controller: Option<NodeId>,
-    /// Whether a new controller is used only once a request to the previous one has failed.
-    keeps_controller: bool,
-    /// The controller to use after the next failure.
-    next_controller: Option<NodeId>,
     not_before: Instant,
 }
 
@@ -55,12 +49,6 @@ impl AlterPartitionManager {
         }
     }
 
-    /// Makes the manager keep its controller until a request fails (`NodeToControllerRequestThread`). In
-    /// ZooKeeper mode a replaced controller may not know of its successor, and keeps responding (KAFKA-14154).
-    pub fn keeping_controller(self, keeps_controller: bool) -> Self {
-        AlterPartitionManager { keeps_controller, ..self }
-    }
-
     /// Queues an ISR change to send to the controller, replacing any older one for the same partition.
     pub fn submit(&mut self, key: PartitionKey, proposal: IsrProposal) {
         self.waiting.insert(key, proposal);
@@ -74,46 +62,30 @@ impl AlterPartitionManager {
         }
     }
 
-    /// Sets the active controller. If it changed, the in-flight request is dropped and its response will be
-    /// ignored.
-    pub fn set_controller(&mut self, controller: Option<NodeId>) {
-        if self.keeps_controller && self.controller.is_some() {
-            self.next_controller = controller;
-        } else if controller != self.controller {
-            self.controller = controller;
-            self.in_flight = None;
-            self.not_before = Instant::ZERO;
-        }
-    }
-
     /// Sends the pending proposals unless a request is in flight. While backing off, returns the time at
     /// which to retry.
     pub fn send(
         &mut self,
         me: NodeId,
         broker_epoch: BrokerEpoch,
-        timeout: Duration,
         now: Instant,
         out: &mut Outbox,
     ) -> Option<Instant> {
-        if self.in_flight.is_some() || self.waiting.is_empty() || broker_epoch < 0 {
+        let is_sent = |call: &InFlight| {
+            self.waiting.iter().all(|(key, proposal)| call.sent.contains(&(*key, proposal.number)))
+        };
+        let must_wait =
+            self.in_flight.as_ref().is_some_and(|call| !self.accepts_any_response || is_sent(call));
+        if must_wait || self.waiting.is_empty() || broker_epoch < 0 {
             return None;
         }
-        let to = self.controller?;
         if now < self.not_before {
             return Some(self.not_before);
         }
         self.calls += 1;
         let sent = self.waiting.iter().map(|(key, proposal)| (*key, proposal.number)).collect();
         self.in_flight = Some(InFlight { id: self.calls, sent });
-        out.call(Call {
-            caller: Caller::AlterPartition,
-            id: self.calls,
-            to,
-            listener: Listener::Controller,
-            request: self.request(me, broker_epoch).into(),
-            timeout,
-        });
+        out.call_controller(Caller::AlterPartition, self.calls, self.request(me, broker_epoch));
         None
     }
 
@@ -177,7 +149,6 @@ impl AlterPartitionManager {
 
     /// Starts the retry backoff.
     pub fn back_off(&mut self, now: Instant) {
-        self.controller = self.next_controller.take().or(self.controller);
         self.not_before = now + RETRY_BACKOFF;
     }
 }
@@ -220,23 +191,21 @@ mod tests {
         Ok(AlterPartitionResponse::default().with_topics(vec![topic]).into())
     }
 
-    /// Sends proposal 1 to a controller that responds only after it has been replaced and proposal 2 is in
-    /// flight. Returns the result of handling that late response.
+    /// Sends proposal 1, replaces it with proposal 2, and returns the result of handling the response to the first.
     fn late_response(defects: &DefectSet) -> Vec<ProposalResponse> {
         let mut alter = AlterPartitionManager::new(defects);
         let mut out = Outbox::default();
-        for (controller, proposal) in [(9, proposal(1, &[1, 2])), (8, proposal(2, &[1, 2, 3]))] {
-            alter.set_controller(Some(NodeId(controller)));
+        for proposal in [proposal(1, &[1, 2]), proposal(2, &[1, 2, 3])] {
             alter.submit(KEY, proposal);
-            assert_eq!(alter.send(NodeId(1), 100, Duration::from_secs(30), Instant::ZERO, &mut out), None);
+            assert_eq!(alter.send(NodeId(1), 100, Instant::ZERO, &mut out), None);
         }
-        assert_eq!(out.list.len(), 2, "both proposals were sent");
+        assert_eq!(out.list.len(), 1 + usize::from(alter.accepts_any_response));
         alter.completed(1, granted(&[1, 2]), Instant::ZERO)
     }
 
     #[test]
-    fn response_to_a_dropped_request_is_ignored() {
-        assert_eq!(late_response(&DefectSet::none()), []);
+    fn a_response_belongs_to_the_proposal_that_was_sent() {
+        assert!(matches!(late_response(&DefectSet::none())[..], [(KEY, 1, _)]));
     }
 
     #[test]

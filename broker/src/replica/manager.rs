@@ -106,8 +106,7 @@ impl ReplicaManager {
             // In ZooKeeper mode the roles come from requests, so there is no metadata log to catch up with.
             is_caught_up: config.coordination() == Coordination::ZooKeeper,
             fetchers: ReplicaFetcherManager::default(),
-            proposals: AlterPartitionManager::new(&config.defects)
-                .keeping_controller(!config.zookeeper.is_empty()),
+            proposals: AlterPartitionManager::new(&config.defects),
             isr_changes: IsrChanges::default(),
             reads: FetchManager::new(&config.broker, now),
             produces: DelayedProduces::default(),
@@ -431,13 +430,6 @@ impl ReplicaManager {
         log.read(from, log.log_end_offset(), LOAD_BYTES, true, disk).map_err(|_| ErrorCode::KafkaStorageError)
     }
 
-    /// Sets the active controller, or `None` if there is none.
-    pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
-        self.proposals.set_controller(controller);
-        self.assignments.controller = controller;
-        self.send_proposals(now, out);
-    }
-
     /// Sets the broker epoch after registration. Fetch and AlterPartition requests carry it, so none is sent
     /// earlier.
     pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
@@ -505,6 +497,7 @@ impl ReplicaManager {
             Caller::Raft
             | Caller::ControllerChannel
             | Caller::Lifecycle
+            | Caller::ControlledShutdown
             | Caller::Forward
             | Caller::ShareState
             | Caller::ShareGroupState
@@ -559,7 +552,7 @@ impl ReplicaManager {
 
     /// Returns whether the broker reports the log directories of its replicas before it asks to be unfenced.
     pub fn is_reporting_log_dirs(&self) -> bool {
-        self.assignments.delays_start
+        self.assignments.start_waits_until.is_some()
     }
 
     /// Applies the whole metadata image once it contains this broker's current registration.
@@ -669,9 +662,8 @@ impl ReplicaManager {
     }
 
     fn send_proposals(&mut self, now: Instant, out: &mut Outbox) {
-        let timeout = self.partitions.config().request_timeout;
         if let Some(retry_at) =
-            self.proposals.send(self.partitions.rules().me, self.partitions.broker_epoch(), timeout, now, out)
+            self.proposals.send(self.partitions.rules().me, self.partitions.broker_epoch(), now, out)
         {
             self.timers.schedule(Timer::AlterPartition, retry_at);
         }

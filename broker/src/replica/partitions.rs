@@ -522,6 +522,7 @@ fn log_settings(
         segment_bytes: topic.segment_bytes,
         max_message_bytes: topic.max_message_bytes,
         flush_messages: topic.flush_messages,
+        flush_interval: topic.flush_interval,
         producer_id_expiration: broker.producer_id_expiration,
         log_append_time: topic.log_append_time,
         defects: defects.clone(),

@@ -36,7 +36,7 @@ mod versioned;
 
 pub use client_error::{ClientError, REJECTIONS, error_name};
 pub use error_response::{REJECTABLE, error_response};
-pub use first_error::first_error;
+pub use first_error::{first_error, is_not_controller};
 pub use frame::{
     RequestHead, WireError, decode_request, decode_response, encode_body, encode_request, encode_response,
     frame_body, unsupported_version_response,

@@ -54,6 +54,9 @@ wait_reasons! {
     ProducerIsolated = "a network fault at the producer";
     /// A response has told the client to wait, because of a quota (KIP-219).
     Throttled = "throttled by a quota";
+    /// The leader has appended a later batch of an idempotent producer, and refuses an earlier one until it expires. That
+    /// is a defect of Kafka (KAFKA-14312).
+    Overtaken = "OUT_OF_ORDER_SEQUENCE_NUMBER after a later batch was written";
     /// The client uses a connection that the network has dropped for being idle.
     IdleConnection = "the network had silently dropped an idle connection";
     /// The client knows only brokers that are unavailable: those of `bootstrap.servers`, or of its last metadata.

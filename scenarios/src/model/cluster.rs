@@ -16,12 +16,14 @@ pub type ConfigMap = BTreeMap<String, String>;
 pub(crate) const NODES_MAX: u32 = 1_000;
 
 /// The names of all [`ClusterCorrection`]s.
-const CORRECTIONS: &[&str] = &["marker-skipped"];
+const CORRECTIONS: &[&str] = &["first-batch-overtaken", "marker-skipped"];
 
-/// A defect of a Kafka release that a scenario can correct, named after its cause.
+/// A defect of a Kafka release that a scenario can correct.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClusterCorrection {
+    /// A leader that cannot have forgotten a producer accepts only sequence 0 as its first batch (KAFKA-14312).
+    FirstBatchOvertaken,
     /// A transaction waits until each of its partitions has a leader, and has its marker (KAFKA-20734).
     MarkerSkipped,
 }

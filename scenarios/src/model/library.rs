@@ -35,23 +35,27 @@ const LIBRDKAFKA_PRODUCER: &[(&str, &str)] = &[
     ("partitioner", "consistent_random"),
     ("reconnect.backoff.max.ms", "10000"),
     ("reconnect.backoff.ms", "100"),
+    ("socket.connection.setup.timeout.ms", "30000"),
     ("socket.keepalive.enable", "false"),
     ("socket.timeout.ms", "60000"),
 ];
 
 /// The defaults of librdkafka's consumer that differ from Java's, under Java's names.
-///
-/// Differs from Kafka: `check.crcs` stays on for a librdkafka consumer.
 const LIBRDKAFKA_CONSUMER: &[(&str, &str)] = &[
     ("connections.max.idle.ms", "-1"),
     ("allow.auto.create.topics", "false"),
+    ("check.crcs", "false"),
     ("isolation.level", "read_committed"),
     ("partition.assignment.strategy", "range,roundrobin"),
     ("reconnect.backoff.max.ms", "10000"),
     ("reconnect.backoff.ms", "100"),
+    ("socket.connection.setup.timeout.ms", "30000"),
     ("socket.keepalive.enable", "false"),
     ("socket.timeout.ms", "60000"),
 ];
+
+/// How much longer than the timeout in its request franz-go waits for a response (`RequestTimeoutOverhead`).
+const FRANZ_GO_OVERHEAD_MS: i64 = 10_000;
 
 /// A client library. A parsed scenario has the configs of every library under Java's names.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -134,6 +138,10 @@ impl ClientLibrary {
             config = with_defaults(row.idempotent_producer, &config);
         }
         config = with_defaults(row.producer, &config);
+        if self == ClientLibrary::FranzGo {
+            let timeout = librdkafka::number(&config, "request.timeout.ms") + FRANZ_GO_OVERHEAD_MS;
+            config.insert("socket.timeout.ms".to_owned(), timeout.min(i32::MAX.into()).to_string());
+        }
         // A backoff without a maximum is constant.
         let max = "retry.backoff.max.ms";
         if !config.contains_key(max) {

@@ -149,7 +149,11 @@ pub(super) const SARAMA: LibraryRow = LibraryRow {
         ("metadata.max.age.ms", "600000"),
         ("partitioner", "fnv1a_random"),
         ("reconnect.backoff.max.ms", "50"),
+        // `Producer.Timeout`, for which a leader waits for its replicas.
+        ("request.timeout.ms", "10000"),
         ("retries", "3"),
+        // `Net.ReadTimeout`.
+        ("socket.timeout.ms", "30000"),
         ("sticky.partitioning.linger.ms", "0"),
     ],
     idempotent_producer: &[("acks", "all"), (IN_FLIGHT, "1")],
@@ -293,7 +297,8 @@ pub(super) const FRANZ_GO: LibraryRow = LibraryRow {
         ("connections.max.idle.ms", "30000"),
         ("delivery.timeout.ms", UNLIMITED),
         ("linger.ms", "10"),
-        ("request.timeout.ms", "20000"),
+        // `ProduceRequestTimeout`.
+        ("request.timeout.ms", "10000"),
         ("retry.backoff.max.ms", "5000"),
         ("retry.backoff.ms", "250"),
     ],

@@ -114,9 +114,9 @@ impl Walk<'_> {
             })
         });
         let Some(span) = place else { return };
-        let message = format!("`{SESSION}` ({session}) must be longer than `{INTERVAL}` ({interval})");
-        let help = "every broker would be fenced between two heartbeats: an interval of a quarter of the session timeout is usual";
-        self.report(Diagnostic::error("scn::config_conflict", message).at(span, "").help(help));
+        let message = format!("`{SESSION}` ({session}) is not longer than `{INTERVAL}` ({interval})");
+        let help = "every broker is fenced between two heartbeats: an interval of a quarter of the session timeout is usual";
+        self.report(Diagnostic::warning("scn::heartbeat_above_session", message).at(span, "").help(help));
     }
 
     pub(super) fn topic(&mut self, node: &Node, broker_config: &ConfigMap) -> Option<Topic> {

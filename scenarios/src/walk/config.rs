@@ -7,6 +7,10 @@ use crate::diagnostic::Diagnostic;
 use crate::model::{ConfigMap, Span};
 use crate::syntax::tree::{Node, Table, Val};
 
+/// The configs whose values Kafka reads in any case (`CaseInsensitiveValidString`).
+const ANY_CASE: [&str; 3] =
+    ["group.consumer.migration.policy", "group.protocol", "metadata.recovery.strategy"];
+
 /// Returns a hint with the valid range if Kafka 4.4 rejects this value, which the simulator accepts. Source:
 /// KIP-1030, `KafkaConfig.validateValues`.
 ///
@@ -17,9 +21,12 @@ fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
     const MIN_SEGMENT_BYTES: i64 = 1 << 20;
     let number: i64 = value.parse().ok()?;
     match name {
-        "segment.bytes" if number < MIN_SEGMENT_BYTES => Some("since 4.1, Kafka's minimum is 1048576"),
-        "log.segment.bytes" if number < MIN_SEGMENT_BYTES => Some("since 4.0, Kafka's minimum is 1048576"),
-        "log.retention.ms" if number == 0 => Some("Kafka's minimum is 1, and -1 keeps records forever"),
+        "segment.bytes" if number < MIN_SEGMENT_BYTES => Some("since 4.1, the minimum is 1048576"),
+        "log.segment.bytes" if number < MIN_SEGMENT_BYTES => Some("since 4.0, the minimum is 1048576"),
+        "metadata.log.segment.bytes" if number < 8 * MIN_SEGMENT_BYTES => Some("the minimum is 8388608"),
+        "log.retention.ms" | "log.retention.minutes" | "log.retention.hours" if number == 0 => {
+            Some("the minimum is 1, and -1 keeps records forever")
+        }
         _ => None,
     }
 }
@@ -73,10 +80,9 @@ impl Walk<'_> {
         self.warn_no_effect(section, &accepted, Effect::Served, "an effect in `kafkasim serve` only");
         self.warn_no_effect(section, &accepted, Effect::NoEffect, "no effect yet");
         for (name, span) in accepted {
-            if let Some(help) = refused_by_brokers(name, &configs[name]) {
-                let message = format!("Kafka's brokers refuse {name}={}", configs[name]);
-                let finding = Diagnostic::warning("scn::refused_by_brokers", message).at(span, "");
-                self.report(finding.help(help));
+            if let Some(reason) = refused_by_brokers(name, &configs[name]) {
+                let message = format!("Kafka's brokers refuse {name}={}: {reason}", configs[name]);
+                self.report(Diagnostic::warning("scn::refused_by_brokers", message).at(span, ""));
             }
         }
         configs
@@ -100,6 +106,7 @@ impl Walk<'_> {
     fn warn_no_effect(&mut self, section: Section, accepted: &[(&str, Span)], effect: Effect, what: &str) {
         let has_effect = |name: &str| {
             self.language.configs.find(section, name).is_some_and(|config| config.effect == effect)
+                && !super::startup::is_bound(name)
         };
         let ignored: Vec<(&str, Span)> =
             accepted.iter().copied().filter(|(name, _)| has_effect(name)).collect();
@@ -192,6 +199,7 @@ impl Walk<'_> {
             }
         }
         let text = match &node.value {
+            Val::Str(text) if ANY_CASE.contains(&name) => text.to_ascii_lowercase(),
             Val::Str(text) | Val::Decimal(text) => text.clone(),
             Val::Int(n) => n.to_string(),
             Val::Bool(b) => b.to_string(),

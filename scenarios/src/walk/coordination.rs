@@ -59,7 +59,7 @@ fn refuse_with_zookeeper(walk: &mut Walk<'_>, what: &str, reason: &str, span: Sp
 /// Refuses the configs that ZooKeeper mode lacks. Those that KRaft lacks only get a warning, because they
 /// remain in the files of migrated brokers. A migration brings those of KRaft itself.
 fn check_configs(walk: &mut Walk<'_>, coordination: Coordination, has_migration: bool) {
-    for (section, name, value, span) in std::mem::take(&mut walk.configs) {
+    for (section, name, value, span) in walk.configs.clone() {
         let is_of_node = matches!(section, Section::Broker | Section::Controller);
         let missing = if is_of_node { walk.language.lacks_config(coordination, &name) } else { None };
         match (coordination, missing) {

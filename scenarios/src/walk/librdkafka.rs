@@ -6,18 +6,20 @@ use super::Walk;
 use crate::catalogue::Section;
 use crate::catalogue::librdkafka::{is_known, java_name, java_value, number};
 use crate::diagnostic::Diagnostic;
-use crate::model::{CLASSIC_CONSUMER_CONFIGS, ConfigMap};
+use crate::model::{CLASSIC_CONSUMER_CONFIGS, ConfigMap, Span};
 use crate::syntax::tree::{Node, Val};
 
 /// A config under Java's name, whether librdkafka refuses its value, and what it requires.
 type Rule = (&'static str, bool, &'static str);
 
+const MAX_AGE: &str = "metadata.max.age.ms";
+
 impl Walk<'_> {
     /// Reads a config table and returns it under Java's names. If a config is set under both names, Java's
-    /// takes precedence.
+    /// takes precedence. `metadata.max.age.ms` is also a config of librdkafka, so there the shorter time does.
     pub(super) fn librdkafka_config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
         let written = self.config_entries(node)?;
-        let mut translated = Vec::new();
+        let mut translated: Vec<(String, Span, Node)> = Vec::new();
         let mut ignored = Vec::new();
         let mut all = ConfigMap::new();
         for (name, span, node) in &written {
@@ -37,6 +39,15 @@ impl Walk<'_> {
                 }
             }
             all.insert(name.clone(), node.to_text());
+            if java == MAX_AGE {
+                let time = |node: &Node| node.to_text().parse::<u64>().ok();
+                match translated.iter_mut().find(|(other, ..)| other == MAX_AGE) {
+                    Some((_, _, other)) if time(&node) < time(other) => *other = node,
+                    Some(_) => {}
+                    None => translated.push((java.to_owned(), *span, node)),
+                }
+                continue;
+            }
             let is_overridden = java != name && written.iter().any(|(other, ..)| other == java);
             // In librdkafka, only a producer has this config.
             let is_unused = section == Section::Consumer && name == "request.timeout.ms";

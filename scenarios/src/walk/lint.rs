@@ -29,7 +29,8 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     config_without_reader(walk, scenario, root);
     min_isr_in_brokers_files(walk, scenario, root);
     elr_lowers_min_isr(walk, scenario);
-    fetch_longer_than_lag(walk, scenario, root);
+    super::startup::check(walk, scenario, root);
+    flush_without_scheduler(walk, scenario);
     internal_topic_rf_above_brokers(walk, scenario, root);
     control_differs_by_more_than_fix(walk, scenario);
     // Another cluster may reach a goal.
@@ -46,6 +47,8 @@ pub const LINTS: &[&str] = &[
     "crash_shorter_than_session",
     "elr_lowers_min_isr",
     "fault_after_time_limit",
+    "flush_without_scheduler",
+    "heartbeat_above_session",
     "ignored_by_release",
     "internal_topic_rf_above_brokers",
     "min_isr_above_rf",
@@ -227,7 +230,7 @@ fn has_cluster_min_isr(walk: &Walk<'_>, scenario: &Scenario) -> bool {
 }
 
 /// Returns where the file sets a config for all brokers of a cluster.
-fn broker_config_span(walk: &Walk<'_>, root: &Table, name: &str) -> Option<Span> {
+pub(super) fn broker_config_span(walk: &Walk<'_>, root: &Table, name: &str) -> Option<Span> {
     let config = |table| value_of(value_of(root, table)?.as_table()?, "config");
     ["cluster", "broker"].into_iter().find_map(|table| walk.config_span(config(table), name))
 }
@@ -269,20 +272,18 @@ fn elr_lowers_min_isr(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
-/// Warns if the fetch wait exceeds the maximum lag, since an idle follower would then leave the ISR. Source:
-/// `KafkaConfig.validateValues`.
-fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
-    let [wait, lag] = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
-    let place = |name| broker_config_span(walk, root, name);
-    let wait_ms = walk.node_ms(scenario, wait);
-    let lag_ms = walk.node_ms(scenario, lag);
-    let Some(span) = place(wait).or_else(|| place(lag)) else { return };
-    if wait_ms <= lag_ms {
-        return;
+/// Warns about a flush interval that no scheduler checks. Source: `LogManager.flushDirtyLogs`.
+fn flush_without_scheduler(walk: &mut Walk<'_>, scenario: &Scenario) {
+    const SCHEDULER: &str = "log.flush.scheduler.interval.ms";
+    let is_interval = |name: &str, value: &str| {
+        matches!(name, "flush.ms" | "log.flush.interval.ms") && value.parse() != Ok(i64::MAX)
+    };
+    let interval = walk.configs.iter().find(|(_, name, value, _)| is_interval(name, value));
+    if let Some((_, name, _, span)) = interval.filter(|_| !scenario.broker_config.contains_key(SCHEDULER)) {
+        let message = format!("{name} syncs nothing, as in Kafka, because {SCHEDULER} is not set");
+        let finding = Diagnostic::warning("scn::flush_without_scheduler", message).at(*span, "");
+        walk.report(finding.help(format!("set {SCHEDULER} in [broker.config]; its default is never")));
     }
-    let message = format!("Kafka brokers reject a {wait} ({wait_ms}) greater than {lag} ({lag_ms})");
-    let finding = Diagnostic::warning("scn::refused_by_brokers", message).at(span, "");
-    walk.report(finding.help("a follower with nothing to fetch would be removed from the ISR"));
 }
 
 fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {

@@ -33,6 +33,7 @@
 //! | `sites.rs` | several clusters: it splits the file, and checks the flows |
 //! | `addition.rs` | a fault or a condition that is given while the scenario runs |
 //! | `names.rs` | cross-references: topics, ids, brokers |
+//! | `startup.rs` | nothing: it warns about configs with which no broker starts |
 //! | `lint.rs` | warnings for valid files that are probably mistaken |
 
 mod addition;
@@ -62,6 +63,7 @@ mod release;
 mod root;
 mod share;
 pub(crate) mod sites;
+mod startup;
 mod stream;
 mod values;
 

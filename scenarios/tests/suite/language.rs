@@ -256,6 +256,26 @@ fn values_that_kafka_brokers_reject_cause_a_warning() {
         (brokers("replica.fetch.wait.max.ms = 30001"), Some("replica.fetch.wait.max.ms")),
         (brokers("replica.lag.time.max.ms = 499"), Some("replica.lag.time.max.ms")),
         (brokers("replica.lag.time.max.ms = 500"), None),
+        // Kafka 4.4.0 was started with each of the following.
+        (brokers("group.consumer.session.timeout.ms = 10000"), Some("group.consumer.session")),
+        (brokers("group.consumer.heartbeat.interval.ms = 20000"), Some("group.consumer.heartbeat")),
+        (brokers("group.consumer.assignment.interval.ms = 20000"), Some("group.consumer.assignment")),
+        (brokers("group.streams.num.standby.replicas = 3"), Some("group.streams.num")),
+        (brokers("group.share.record.lock.duration.ms = 5000"), Some("group.share.record")),
+        (brokers("group.share.partition.max.record.locks = 8000"), Some("group.share.partition")),
+        (
+            brokers("group.consumer = { session.timeout.ms = 4000, min.session.timeout.ms = 4000 }"),
+            Some("session"),
+        ),
+        (brokers("replica.socket.timeout.ms = 100"), Some("replica.socket")),
+        (brokers("log.retention.hours = 0"), Some("log.retention.hours")),
+        (brokers("metadata.log.segment.bytes = 100000"), Some("metadata.log")),
+        (brokers("connections.max.idle.ms = 50"), Some("connections")),
+        (brokers("log.retention.ms = -2"), None),
+        (brokers("broker.heartbeat.interval.ms = 10000"), None),
+        (brokers("group.consumer.migration.policy = 'BIDIRECTIONAL'"), None),
+        (brokers("server.max.startup.time.ms = 600000"), None),
+        (topic("retention.bytes = -2"), None),
     ] {
         let text = format!("{HEAD}{text}");
         let warnings = read(&text).warnings.diagnostics;

@@ -50,7 +50,7 @@ fn warnings_do_not_reject_a_file() {
     assert!(parsed.warnings.diagnostics.iter().all(|warning| warning.severity == Severity::Warning));
     assert_eq!(
         parsed.unmodelled_configs,
-        ["broker: group.max.size", "broker: log.preallocate", "broker: num.network.threads"]
+        ["broker: log.preallocate", "broker: num.network.threads", "broker: queued.max.requests"]
     );
 }
 

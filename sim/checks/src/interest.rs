@@ -177,6 +177,7 @@ impl Interest {
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
+            | Observation::GroupTombstonesAppended { .. }
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. } => Interest::GROUP,

@@ -667,6 +667,7 @@ impl Plan {
     pub fn defect_set(&self) -> DefectSet {
         let mut corrected: Vec<_> = self.corrected_tiering().map(ReleasedDefect::from).collect();
         corrected.extend(self.infrastructure.corrected.iter().map(|correction| match correction {
+            ClusterCorrection::FirstBatchOvertaken => ReleasedDefect::FirstBatchOvertaken,
             ClusterCorrection::MarkerSkipped => ReleasedDefect::MarkerSkipped,
         }));
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name))).correcting(corrected)

@@ -260,6 +260,8 @@ impl RunStats {
             | HistoryEvent::CaughtUp { .. }
             | HistoryEvent::Referred { .. }
             | HistoryEvent::OutOfSequence { .. }
+            | HistoryEvent::AwaitsMetadata
+            | HistoryEvent::AttemptAbandoned { .. }
             | HistoryEvent::Retried { .. }
             | HistoryEvent::EndOffset { .. }
             | HistoryEvent::TopicFound { .. }

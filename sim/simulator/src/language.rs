@@ -97,6 +97,7 @@ fn language(has_external_clients: bool) -> Language {
                 rows.iter().map(move |row| (section, config(row, section, effect(row))))
             })
             .chain(documented())
+            .chain(internal_configs())
             .chain(share_group_configs())
             .chain(mirror_configs()),
         ),
@@ -224,6 +225,23 @@ fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
     Section::ALL.into_iter().flat_map(|section| {
         ConfigDef::all(section.name())
             .map(move |definition| as_documented(definition, section, Effect::NoEffect))
+    })
+}
+
+/// Returns the broker configs that Kafka 4.4.0 accepts and does not document (`ConfigDef.defineInternal`), marked as
+/// having no effect.
+fn internal_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
+    include_str!("internal_configs.txt").lines().map(|name| {
+        let about = "An internal config of Kafka.";
+        let row = ConfigRow {
+            name,
+            default: "null",
+            about,
+            unit: "none",
+            kind: Kind::Text,
+            is_for_controllers: false,
+        };
+        (Section::Broker, config(&row, Section::Broker, Effect::NoEffect))
     })
 }
 
@@ -384,11 +402,8 @@ mod tests {
                 }
             }
         }
-        // In librdkafka, metadata.max.age.ms is not the refresh interval. `library.rs` explains the others.
-        assert_eq!(
-            different.into_iter().collect::<Vec<_>>(),
-            ["check.crcs", "client.id", "metadata.max.age.ms"]
-        );
+        // In librdkafka, metadata.max.age.ms is not the refresh interval. A scenario names its own clients.
+        assert_eq!(different.into_iter().collect::<Vec<_>>(), ["client.id", "metadata.max.age.ms"]);
     }
 
     #[test]

@@ -521,6 +521,11 @@ impl CheckerConfig {
         self.consumers.iter().any(|consumer| consumer.host == client)
     }
 
+    /// Returns whether this client is a standalone consumer of the scenario, and not one of the simulator's verifiers.
+    pub fn is_application_consumer(&self, client: HostId) -> bool {
+        self.consumers.iter().any(|consumer| consumer.host == client && !consumer.is_verifier)
+    }
+
     /// Returns whether this reader has `auto.offset.reset=earliest`.
     pub fn resets_to_earliest(&self, reader: HostId) -> bool {
         let mut groups = self.groups.values();

@@ -30,6 +30,8 @@ pub struct Firing {
     pub end: Option<u64>,
     /// When it was healed, or has affected its only message.
     pub healed_at: Option<Instant>,
+    /// Whether the operator has given up an attempt, which a broker may still execute.
+    pub has_abandoned_attempt: bool,
 }
 
 impl Firing {
@@ -84,6 +86,7 @@ impl Firings {
                     start: ContributingEvent::fault(event, id, *n, what),
                     end: None,
                     healed_at: None,
+                    has_abandoned_attempt: false,
                 });
                 return self.0.last();
             }
@@ -103,6 +106,12 @@ impl Firings {
                 }
             }
             (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => _ = self.end(fault, *n, event),
+            (EventData::Client(HistoryEvent::AttemptAbandoned { fault, n }), _) => {
+                self.0
+                    .iter_mut()
+                    .rfind(|firing| firing.id == *fault && firing.n == *n)?
+                    .has_abandoned_attempt = true;
+            }
             (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
                 for firing in &mut self.0 {
                     if firing.kind == FaultType::Crash && firing.targets.contains(&host) {

@@ -57,6 +57,8 @@ pub struct GroupContext<'a> {
     pub now: Instant,
     /// The value of `group.initial.rebalance.delay.ms`.
     pub initial_delay: Duration,
+    /// The value of `group.max.size`.
+    pub max_size: usize,
     /// The coordinator's timers.
     pub timers: &'a mut TimerQueue<GroupTimer>,
     /// The buffer for outgoing responses and trace events.
@@ -161,7 +163,7 @@ impl ClassicGroup {
             return;
         }
         self.state = GroupState::Stable;
-        if self.leader.is_none() {
+        if self.leader.is_none() || ids.len() > context.max_size {
             let store = self.prepare_rebalance(context);
             crate::invariant!(
                 store == Persist::No,

@@ -23,6 +23,9 @@ const NULLABLE_PROTOCOL_VERSION: i16 = 7;
 /// The first JoinGroup version that can tell a rejoining static leader to skip the assignment (KIP-814).
 const SKIP_ASSIGNMENT_VERSION: i16 = 9;
 
+/// How long a new member can wait in its first JoinGroup (`CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS`).
+const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
+
 pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
@@ -79,6 +82,10 @@ impl ClassicGroup {
             awaiting_join: Some(*to),
             ..Member::new(protocols)
         };
+        if !self.has_room_for(&member_id, context.max_size) {
+            self.remove_member(&member_id, ErrorCode::UnknownMemberId, context);
+            return Err((Arc::from(""), ErrorCode::GroupMaxSizeReached));
+        }
         if !self.supports_protocols(&request.protocol_type, &member) {
             return Err((member_id, ErrorCode::InconsistentGroupProtocol));
         }
@@ -107,6 +114,16 @@ impl ClassicGroup {
         Ok(self.add(new_id, member, &request.protocol_type, context))
     }
 
+    /// Returns whether `group.max.size` lets a member join. During a rebalance only those count that have joined
+    /// (`GroupMetadataManager.acceptJoiningMember`).
+    fn has_room_for(&self, id: &Arc<str>, max_size: usize) -> bool {
+        let counts =
+            |member: &Member| self.state != GroupState::PreparingRebalance || member.awaiting_join.is_some();
+        self.members.len() < max_size
+            || self.members.get(id).is_some_and(counts)
+            || self.members.values().filter(|member| counts(member)).count() < max_size
+    }
+
     /// Returns whether a joining member has the group's protocol type and supports a protocol that all
     /// members support.
     fn supports_protocols(&self, protocol_type: &str, new_member: &Member) -> bool {
@@ -130,7 +147,11 @@ impl ClassicGroup {
             self.protocol_type = Arc::from(protocol_type);
         }
         self.leader.get_or_insert_with(|| id.clone());
-        self.members.insert(id, member);
+        context.timers.schedule(
+            GroupTimer::Session(self.id.clone(), id.clone()),
+            context.now + NEW_MEMBER_JOIN_TIMEOUT,
+        );
+        self.members.insert(id, Member { is_new: true, ..member });
         self.new_member_added = true;
         self.prepare_rebalance(context)
     }
@@ -158,6 +179,7 @@ impl ClassicGroup {
             assignment,
             pending_assignment: offered,
             must_sync: member.must_sync,
+            is_new: member.is_new,
             awaiting_sync: member.awaiting_sync,
             ..new
         };
@@ -334,6 +356,7 @@ impl ClassicGroup {
         let members = if is_leader { self.members.iter().map(listed).collect() } else { Vec::new() };
         let Some(member) = self.members.get_mut(id) else { return };
         let Some(to) = member.awaiting_join.take() else { return };
+        member.is_new = false;
         // A member that rejoins a stable group must still send this generation's SyncGroup
         // (`pendingSyncMembers`).
         member.must_sync |= self.state == GroupState::CompletingRebalance;

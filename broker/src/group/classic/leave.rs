@@ -81,10 +81,11 @@ impl ClassicGroup {
         if self.pending_members.remove(id) {
             return self.try_complete_join(context);
         }
-        // A member with a pending request sends no heartbeats. Its session restarts with the response.
+        // A member with a pending request sends no heartbeats. Its session restarts with the response. A new
+        // member expires all the same, since its client may have given up the request.
         match self.members.get(id) {
             Some(_) if context.defects.has(Defect::SessionNeverExpires) => Persist::No,
-            Some(member) if !member.is_waiting() => {
+            Some(member) if member.is_new || !member.is_waiting() => {
                 context.out.emit(Observation::SessionExpired { group: self.id.clone() });
                 self.remove_and_rebalance(id, context)
             }

@@ -31,6 +31,8 @@ pub struct Member {
     pub awaiting_sync: Option<ReplyTo>,
     /// Whether the member has received its JoinGroup response but has not yet sent SyncGroup.
     pub must_sync: bool,
+    /// Whether the member has not been part of a generation yet.
+    pub is_new: bool,
 }
 
 impl Member {
@@ -47,6 +49,7 @@ impl Member {
             awaiting_join: None,
             awaiting_sync: None,
             must_sync: false,
+            is_new: false,
         }
     }
 

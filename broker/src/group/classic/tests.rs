@@ -36,6 +36,7 @@ struct GroupHarness {
     stored: Vec<Persist>,
     defects: DefectSet,
     timing: ProcessTiming,
+    max_size: usize,
 }
 
 impl GroupHarness {
@@ -52,6 +53,7 @@ impl GroupHarness {
             stored: Vec::new(),
             defects: DefectSet::none(),
             timing: ProcessTiming::REGULAR,
+            max_size: usize::MAX,
         }
     }
 
@@ -62,6 +64,7 @@ impl GroupHarness {
         let mut context = GroupContext {
             now: self.now,
             initial_delay: DELAY,
+            max_size: self.max_size,
             timers,
             out: &mut out,
             defects,
@@ -446,4 +449,32 @@ fn the_seed_decides_which_member_succeeds_a_leader() {
         let seen: VecSet<_> = (0..20).map(|seed| successor(ProcessTiming::started(seed), leaves)).collect();
         assert_eq!(seen, ["m2", "m3"].map(String::from).into_iter().collect());
     }
+}
+
+#[test]
+fn a_member_beyond_group_max_size_is_refused() {
+    let mut harness = GroupHarness::stable();
+    harness.max_size = 2;
+    let third = harness.join("");
+    assert_eq!(harness.joined(third).error_code, ErrorCode::GroupMaxSizeReached.code());
+    assert_eq!(harness.group.state(), GroupState::Stable);
+    let known = harness.join("m2");
+    assert_eq!(harness.joined(known).error_code, 0);
+}
+
+#[test]
+fn a_new_member_is_removed_after_five_minutes_in_its_first_join() {
+    let mut harness = GroupHarness::stable();
+    for member in harness.group.members.values_mut() {
+        member.rebalance_timeout = Duration::from_secs(600);
+        member.session_timeout = Duration::from_secs(600);
+    }
+    for id in ["m1", "m2"] {
+        harness.heartbeat(id, 1).unwrap();
+    }
+    let third = harness.join("");
+    harness.advance(Duration::from_secs(299));
+    assert!(!harness.has_response(third));
+    harness.advance(Duration::from_secs(1));
+    assert_eq!(harness.joined(third).error_code, ErrorCode::UnknownMemberId.code());
 }

@@ -14,24 +14,27 @@
 use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
-use crate::io::{ExitReason, Listener};
+use crate::io::ExitReason;
 use crate::metadata::Endpoint;
 use crate::metrics::BrokerState;
 use crate::release::Release;
 use crate::replica::LogDirIds;
-use crate::rpc::{Call, CallResult, Caller, Outbox};
+use crate::rpc::{CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant, earliest};
 use crate::timing::{Periodic, ProcessTiming};
 use crate::trace::Observation;
 use crate::wire::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener as WireListener,
 };
-use crate::wire::messages::{BrokerHeartbeatRequest, BrokerId};
+use crate::wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerId};
 use crate::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
 /// How long a broker waits for the controller to approve a controlled shutdown before it stops anyway.
 /// Source: `KafkaBroker.shutdown`.
 pub const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The time between the first refusal of a controlled shutdown and the next heartbeat.
+const SECOND_SHUTDOWN_HEARTBEAT: Duration = Duration::from_millis(50);
 
 /// The state name that a broker reports while it waits for approval of its controlled shutdown.
 pub const SHUTTING_DOWN: &str = "shutting-down";
@@ -88,7 +91,6 @@ pub struct LifecycleManager {
     rack: Option<StrBytes>,
     heartbeat_interval: Duration,
     timing: ProcessTiming,
-    request_timeout: Duration,
     previous_broker_epoch: BrokerEpoch,
     state: State,
     /// Whether this incarnation has ever been unfenced.
@@ -97,11 +99,13 @@ pub struct LifecycleManager {
     /// Whether the controller has rejected this broker epoch, because the registration was replaced or
     /// removed.
     is_replaced: bool,
-    controller: Option<NodeId>,
     /// The id of the in-flight call. There is at most one.
     in_flight: Option<u64>,
     next_call: u64,
-    next_at: Instant,
+    /// When the next request is due. While one is in flight, `None` unless a change of state asks for the next one.
+    next_at: Option<Instant>,
+    /// Whether the controller has already answered a request for a controlled shutdown.
+    has_shutdown_response: bool,
     /// The time at which the broker exits, until it has registered.
     registration_deadline: Option<Instant>,
     /// The time at which the broker stops, with or without the controller's approval.
@@ -137,16 +141,15 @@ impl LifecycleManager {
             rack: config.rack.clone().map(StrBytes::from_string),
             heartbeat_interval: config.broker.heartbeat_interval,
             timing: config.timing,
-            request_timeout: config.broker.session_timeout / 2,
             previous_broker_epoch,
             state: State::Starting,
             was_unfenced: false,
             broker_epoch: -1,
             is_replaced: false,
-            controller: None,
             in_flight: None,
             next_call: 0,
-            next_at: now,
+            next_at: Some(now),
+            has_shutdown_response: false,
             registration_deadline: Some(now + config.broker.registration_timeout),
             shutdown_deadline: None,
             is_closing: false,
@@ -165,16 +168,7 @@ impl LifecycleManager {
         if log_dirs != self.log_dirs {
             self.log_dirs = log_dirs;
             self.log_dirs_changed = true;
-            self.next_at = now;
-        }
-    }
-
-    /// Sets the active controller. A new controller is contacted immediately.
-    pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant) {
-        if controller != self.controller {
-            self.controller = controller;
-            self.in_flight = None;
-            self.next_at = now;
+            self.next_at = Some(now);
         }
     }
 
@@ -183,7 +177,7 @@ impl LifecycleManager {
     pub fn metadata_applied(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
         if self.state == State::Recovery && applied >= self.broker_epoch {
             self.enter(State::Unfencing, out);
-            self.next_at = now;
+            self.next_at = Some(now);
         }
     }
 
@@ -193,13 +187,13 @@ impl LifecycleManager {
     pub fn shut_down(&mut self, now: Instant, out: &mut Outbox) -> bool {
         if self.was_unfenced {
             self.enter(State::ShuttingDown, out);
-            self.next_at = now;
+            self.next_at = Some(now);
             self.shutdown_deadline.get_or_insert(now + CONTROLLED_SHUTDOWN_TIMEOUT);
         }
         self.was_unfenced
     }
 
-    /// Starts closing after an approved shutdown. The broker stops at `end`.
+    /// Starts closing, after an approved shutdown or with `controlled.shutdown.enable=false`. The broker stops at `end`.
     pub fn close_until(&mut self, end: Instant) {
         self.is_closing = true;
         self.shutdown_deadline = Some(end);
@@ -223,8 +217,7 @@ impl LifecycleManager {
 
     /// Returns when the next request to the controller is due or a timeout expires.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let next_request_at = (self.in_flight.is_none() && self.controller.is_some() && !self.is_closing)
-            .then_some(self.next_at);
+        let next_request_at = self.next_at.filter(|_| self.in_flight.is_none() && !self.is_closing);
         let timeouts = [self.registration_deadline, self.shutdown_deadline, self.log_dir_failure_deadline];
         timeouts.into_iter().fold(next_request_at, earliest)
     }
@@ -232,7 +225,9 @@ impl LifecycleManager {
     /// Lists the next heartbeat of a running broker.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.state != State::Running || self.log_dirs_changed);
-        idle.timer(&mut self.next_at);
+        if let Some(next_at) = &mut self.next_at {
+            idle.timer(next_at);
+        }
     }
 
     /// Sends a registration or heartbeat if one is due. `applied` is the last applied metadata offset.
@@ -244,8 +239,7 @@ impl LifecycleManager {
         if self.registration_deadline.is_some_and(|at| at <= now) {
             return out.halt(ExitReason::RegistrationTimeout);
         }
-        let Some(controller) = self.controller else { return };
-        if self.in_flight.is_some() || self.is_closing || now < self.next_at {
+        if self.in_flight.is_some() || self.is_closing || self.next_at.take_if(|at| *at <= now).is_none() {
             return;
         }
         let request = match self.state {
@@ -255,14 +249,7 @@ impl LifecycleManager {
         self.log_dirs_changed &= self.state == State::Starting;
         self.next_call += 1;
         self.in_flight = Some(self.next_call);
-        out.call(Call {
-            caller: Caller::Lifecycle,
-            id: self.next_call,
-            to: controller,
-            listener: Listener::Controller,
-            request,
-            timeout: self.request_timeout,
-        });
+        out.call_controller(Caller::Lifecycle, self.next_call, request);
     }
 
     /// Handles the result of a registration or heartbeat call.
@@ -277,7 +264,8 @@ impl LifecycleManager {
             return LifecycleEvent::None;
         }
         self.in_flight = None;
-        self.next_at = self.timing.next(Periodic::BrokerHeartbeat, self.heartbeat_interval, now);
+        let after_interval = self.timing.next(Periodic::BrokerHeartbeat, self.heartbeat_interval, now);
+        let is_wanted_again = self.next_at.replace(after_interval).is_some();
         match result {
             Ok(Response::BrokerRegistration(response)) if response.error_code == NO_ERROR => {
                 self.broker_epoch = response.broker_epoch;
@@ -285,35 +273,22 @@ impl LifecycleManager {
                 self.enter(State::Recovery, out);
                 LifecycleEvent::Registered(response.broker_epoch)
             }
-            // An earlier incarnation's session is still valid, even after a controlled shutdown. Retry after
-            // the heartbeat interval.
-            Ok(Response::BrokerRegistration(response))
-                if response.error_code == ErrorCode::DuplicateBrokerRegistration.code() =>
-            {
-                LifecycleEvent::None
+            Ok(Response::BrokerHeartbeat(response)) => {
+                self.on_heartbeat_response(&response, is_wanted_again, now, out)
             }
-            Ok(Response::BrokerHeartbeat(response)) => self.on_heartbeat_response(
-                response.error_code,
-                response.is_fenced,
-                response.should_shut_down,
-                now,
-                out,
-            ),
-            Ok(_) | Err(_) => {
-                self.next_at = now + self.heartbeat_interval / 4;
-                LifecycleEvent::None
-            }
+            // After any failure the broker waits a whole interval (`scheduleNextCommunicationAfterFailure`).
+            Ok(_) | Err(_) => LifecycleEvent::None,
         }
     }
 
     fn on_heartbeat_response(
         &mut self,
-        error_code: i16,
-        is_fenced: bool,
-        should_shut_down: bool,
+        response: &BrokerHeartbeatResponse,
+        is_wanted_again: bool,
         now: Instant,
         out: &mut Outbox,
     ) -> LifecycleEvent {
+        let BrokerHeartbeatResponse { error_code, is_fenced, should_shut_down, .. } = *response;
         // A running broker that was unregistered, or replaced by a delayed registration of its previous
         // incarnation, keeps sending heartbeats and never registers again.
         if error_code == ErrorCode::StaleBrokerEpoch.code() && !std::mem::replace(&mut self.is_replaced, true)
@@ -323,9 +298,10 @@ impl LifecycleManager {
         if error_code != NO_ERROR {
             return LifecycleEvent::None;
         }
-        if self.log_dirs_changed {
-            self.next_at = now;
-        } else {
+        if is_wanted_again || self.log_dirs_changed {
+            self.next_at = Some(now);
+        }
+        if !self.log_dirs_changed {
             self.log_dir_failure_deadline = None;
         }
         match self.state {
@@ -333,13 +309,17 @@ impl LifecycleManager {
                 self.shutdown_deadline = None;
                 return LifecycleEvent::ShutDownNow;
             }
+            State::ShuttingDown if !is_wanted_again && !self.has_shutdown_response => {
+                self.has_shutdown_response = true;
+                self.next_at = Some(now + SECOND_SHUTDOWN_HEARTBEAT);
+            }
             State::Unfencing if !is_fenced => {
                 self.was_unfenced = true;
                 self.enter(State::Running, out);
             }
             State::Running if is_fenced => {
                 self.enter(State::Unfencing, out);
-                self.next_at = now;
+                self.next_at = Some(now);
             }
             _ => {}
         }

@@ -116,9 +116,9 @@ impl KRaftPlane {
                 }
             }
             RaftEvent::LeaderChanged { leader, .. } => {
-                if let (Some(link), Some(broker)) = (&mut self.link, &mut cx.broker) {
-                    link.lifecycle.set_controller(leader, cx.now);
-                    broker.set_controller(leader, cx.now, cx.out);
+                if let Some(broker) = &mut cx.broker {
+                    broker.controller_channels.set_quorum_leader(leader);
+                    broker.set_controller(leader);
                 }
             }
         }
@@ -205,6 +205,10 @@ impl ControlPlane for KRaftPlane {
     fn shut_down(&mut self, cx: &mut Context<'_>) {
         if !self.link.as_mut().is_some_and(|link| link.lifecycle.shut_down(cx.now, cx.out)) {
             self.raft.shut_down(cx.now, cx.disk, cx.out);
+        } else if !cx.config.broker.controlled_shutdown {
+            self.with_link(cx, |link, broker, now, _, _| {
+                link.lifecycle.close_until(now + broker.shutdown_time)
+            });
         }
     }
 

@@ -23,7 +23,11 @@ pub(super) struct ControlledShutdown {
 impl ControlledShutdown {
     pub fn new(config: &BrokerConfig, now: Instant) -> ControlledShutdown {
         ControlledShutdown {
-            attempts_left: config.controlled_shutdown_max_retries,
+            attempts_left: if config.controlled_shutdown {
+                config.controlled_shutdown_max_retries
+            } else {
+                0
+            },
             backoff: config.controlled_shutdown_retry_backoff,
             next_at: Some(now),
             is_closing: false,
@@ -60,12 +64,12 @@ impl ControlledShutdown {
             let request =
                 ControlledShutdownRequest { broker_id: cx.config.node_id, broker_epoch: broker.broker_epoch };
             cx.out.call(Call {
-                caller: Caller::Lifecycle,
+                caller: Caller::ControlledShutdown,
                 id: 0,
                 to,
                 listener: Listener::Controller,
                 request: request.into(),
-                timeout: cx.config.broker.request_timeout,
+                timeout: cx.config.broker.controller_socket_timeout,
             });
         }
         false

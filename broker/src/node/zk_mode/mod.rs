@@ -123,7 +123,7 @@ impl ZooKeeperPlane {
 
     /// Directs the broker's requests to the kind of controller that has last sent it metadata, with the broker
     /// epoch that this controller knows (`MetadataCacheControllerNodeProvider`, `ZkBrokerEpochManager`).
-    fn follow_controller(&mut self, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+    fn follow_controller(&mut self, broker: &mut BrokerRole) {
         let (controller, epoch) = match (self.requests.controller(), &self.quorum) {
             (KnownController::KRaft, Some(quorum)) => (quorum.leader(), quorum.broker_epoch()),
             _ => (broker.image.zookeeper_controller, self.lifecycle.broker_epoch()),
@@ -133,7 +133,7 @@ impl ZooKeeperPlane {
             broker.replica.set_broker_epoch(epoch);
         }
         if controller != broker.controller {
-            broker.set_controller(controller, cx.now, cx.out);
+            broker.set_controller(controller);
         }
     }
 
@@ -142,6 +142,7 @@ impl ZooKeeperPlane {
         self.apply_configs(broker, cx);
         if let Some(quorum) = &mut self.quorum {
             quorum.poll(cx);
+            broker.controller_channels.set_quorum_leader(quorum.leader());
         }
         self.requests.poll(self.broker_epochs(), &mut self.configs, broker, cx);
         self.admin.poll(cx.config, &broker.image, &mut self.configs, cx.now, cx.out);
@@ -155,7 +156,7 @@ impl ZooKeeperPlane {
                 quorum.start(broker, cx);
             }
         }
-        self.follow_controller(broker, cx);
+        self.follow_controller(broker);
         if self.lifecycle.is_closing_logs() || self.lifecycle.must_close_session() {
             self.quorum.take_if(|quorum| quorum.close(cx));
         }
@@ -196,6 +197,9 @@ impl ControlPlane for ZooKeeperPlane {
             return;
         }
         match component {
+            Component::Quorum if to.api_key == ApiKey::ApiVersions => {
+                cx.out.reply(to, super::api::api_versions(to, cx.config, None))
+            }
             Component::Controller if AdminManager::handles(&request) => match refusal() {
                 Some(refusal) if !self.controller.is_active() => cx.out.reply(to, refusal),
                 _ => self.admin.submit(to, request),
@@ -216,7 +220,7 @@ impl ControlPlane for ZooKeeperPlane {
             (Caller::ControllerChannel, _) => {
                 self.controller.handle_result(call.id, call.from, call.result, cx.now)
             }
-            (_, Some(quorum)) if cx.config.voters.contains_key(&call.from) => quorum.handle_result(call, cx),
+            (Caller::Raft | Caller::Lifecycle, Some(quorum)) => quorum.handle_result(call, cx),
             _ => self.lifecycle.handle_result(call.result, cx.now),
         }
     }
@@ -265,7 +269,8 @@ impl ControlPlane for ZooKeeperPlane {
     }
 
     fn shut_down(&mut self, cx: &mut Context<'_>) {
-        let is_kraft = self.requests.controller() == KnownController::KRaft;
+        let is_kraft =
+            self.requests.controller() == KnownController::KRaft && cx.config.broker.controlled_shutdown;
         if self.lifecycle.shut_down(is_kraft, cx)
             && is_kraft
             && let Some(quorum) = &mut self.quorum

@@ -46,10 +46,9 @@ impl QuorumLink {
 
     /// Begins to register with the quorum, unless that has begun already.
     pub fn start(&mut self, broker: &BrokerRole, cx: &Context<'_>) {
-        let lifecycle = self.lifecycle.get_or_insert_with(|| {
+        self.lifecycle.get_or_insert_with(|| {
             LifecycleManager::new(cx.config, broker.incarnation_id, -1, broker.replica.log_dir_ids(), cx.now)
         });
-        lifecycle.set_controller(self.raft.leader(), cx.now);
     }
 
     /// Returns the active KRaft controller, if it is known.
@@ -128,7 +127,6 @@ impl QuorumLink {
             }
         }
         if let Some(lifecycle) = &mut self.lifecycle {
-            lifecycle.set_controller(self.raft.leader(), cx.now);
             lifecycle.metadata_applied(self.highest_offset, cx.now, cx.out);
         }
     }

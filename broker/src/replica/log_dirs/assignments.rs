@@ -2,32 +2,32 @@
 //! metadata (`AssignmentsManager`).
 
 use crate::collections::VecMap;
-use crate::ids::{NodeId, TopicId, Uuid};
-use crate::io::Listener;
+use crate::ids::{TopicId, Uuid};
 use crate::metadata::MetadataImage;
 use crate::release::Coordination;
 use crate::replica::PartitionKey;
 use crate::replica::Scope;
 use crate::replica::partitions::Partitions;
-use crate::rpc::{Call, Caller};
+use crate::rpc::Caller;
 use crate::time::{Duration, Instant};
 use crate::wire::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
 use crate::wire::messages::{AssignReplicasToDirsRequest, BrokerId};
 
 /// The time for which a broker collects assignments before it sends them (`AssignmentsManager.STANDARD_BACKOFF`).
 const LINGER: Duration = Duration::from_millis(100);
+/// The longest time by which a slow start lets the assignments come first. Kafka's start does not wait for them.
+const SLOW_START: Duration = Duration::from_secs(1);
 /// Time to wait after a response for the metadata to catch up before checking again. Not taken from Kafka.
 const RECHECK_DELAY: Duration = Duration::from_millis(250);
 
 /// The sender of AssignReplicasToDirs requests. It sends one at a time until the metadata is correct.
 #[derive(Debug, Default)]
 pub(in crate::replica) struct AssignmentsManager {
-    pub controller: Option<NodeId>,
     /// Whether the metadata records log directories, which it does only with KRaft.
     is_enabled: bool,
     is_in_flight: bool,
-    /// Whether the start of the broker lasts until the next response.
-    pub delays_start: bool,
+    /// The time until which the start of the broker waits for the next response.
+    pub start_waits_until: Option<Instant>,
     next: Option<Instant>,
 }
 
@@ -66,42 +66,32 @@ impl AssignmentsManager {
         let is_start_slow = partitions.timing.random("directory assignment").is_none_or(|coin| coin % 2 == 0);
         if is_start_slow && self.next.is_some() {
             self.next = Some(scope.now);
-            self.delays_start = true;
+            self.start_waits_until = Some(scope.now + SLOW_START);
         }
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        if !self.is_in_flight && self.controller.is_some() { self.next } else { None }
+        if self.is_in_flight { self.start_waits_until } else { self.next }
     }
 
     /// Sends the assignments that differ from the metadata, if a check is due.
     pub fn send(&mut self, partitions: &Partitions, scope: &mut Scope<'_>) {
-        let is_due = self.next_deadline().is_some_and(|at| at <= scope.now);
-        if !is_due {
+        self.start_waits_until.take_if(|until| *until <= scope.now);
+        if self.is_in_flight || self.next.is_none_or(|at| at > scope.now) {
             return;
         }
-        let Some(to) = self.controller else { return };
         let directories = corrections(partitions, scope.image);
         self.next = None;
         self.is_in_flight = !directories.is_empty();
-        self.delays_start &= self.is_in_flight;
+        self.start_waits_until.take_if(|_| directories.is_empty());
         if self.is_in_flight {
             // The epoch is that of the previous process until this one has registered.
             let registration = scope.image.broker(partitions.rules().me);
             let request = AssignReplicasToDirsRequest::default()
                 .with_broker_id(BrokerId(partitions.rules().me.0))
                 .with_broker_epoch(registration.map_or(-1, |broker| broker.broker_epoch))
-                .with_directories(directories)
-                .into();
-            let timeout = partitions.config().session_timeout / 2;
-            scope.out.call(Call {
-                caller: Caller::DirAssignments,
-                id: 0,
-                to,
-                listener: Listener::Controller,
-                request,
-                timeout,
-            });
+                .with_directories(directories);
+            scope.out.call_controller(Caller::DirAssignments, 0, request);
         }
     }
 
@@ -109,7 +99,7 @@ impl AssignmentsManager {
     /// check.
     pub fn on_response(&mut self, now: Instant) {
         self.is_in_flight = false;
-        self.delays_start = false;
+        self.start_waits_until = None;
         self.next = Some(now + RECHECK_DELAY);
     }
 }

@@ -25,6 +25,8 @@ pub(super) enum Timer {
     RecoveryPointCheckpoint,
     /// Flush the logs that have been dirty for long, in place of the operating system.
     Writeback,
+    /// Flush the logs whose `flush.ms` has passed.
+    Flush,
     /// Write the log start offsets.
     LogStartCheckpoint,
     /// Apply retention.
@@ -59,6 +61,10 @@ pub(super) fn periodic_tasks(node: &NodeConfig, now: Instant) -> TimerQueue<Time
     let checkpoint =
         node.timing.in_startup(Periodic::LogStartCheckpoint, config.start_offset_checkpoint_interval, now);
     timers.schedule(Timer::LogStartCheckpoint, checkpoint.unwrap_or(now + config.initial_task_delay));
+    if config.has_flush_scheduler() {
+        let flush = node.timing.in_startup(Periodic::LogFlush, config.flush_scheduler_interval, now);
+        timers.schedule(Timer::Flush, flush.unwrap_or(now + config.initial_task_delay));
+    }
     let retention = node.timing.in_startup(Periodic::Retention, config.retention_check_interval, now);
     let delay = config.retention_check_interval.min(config.initial_task_delay);
     timers.schedule(Timer::Retention, retention.unwrap_or(now + delay));
@@ -106,6 +112,9 @@ impl ReplicaManager {
                 idle.task(at, flush, || flushing.has_written_recovery_points(partitions))
             }
             Timer::Writeback => idle.task(at, WRITEBACK_INTERVAL, || writeback.is_idle(partitions)),
+            Timer::Flush => idle.task(at, config.flush_scheduler_interval, || {
+                partitions.logs().all(|(_, log)| !log.is_dirty())
+            }),
             Timer::LogStartCheckpoint => idle.task(at, config.start_offset_checkpoint_interval, || {
                 partitions.logs().all(|(_, log)| !log.needs_start_checkpoint())
             }),
@@ -137,6 +146,10 @@ impl ReplicaManager {
                 Timer::Writeback => {
                     self.writeback.run(scope.now, &mut self.partitions, scope.disk);
                     self.repeat(timer, WRITEBACK_INTERVAL, scope.now);
+                }
+                Timer::Flush => {
+                    self.partitions.logs_mut().for_each(|(_, log)| log.flush_if_due(scope.now, scope.disk));
+                    self.repeat(timer, self.partitions.config().flush_scheduler_interval, scope.now);
                 }
                 Timer::RecoveryPointCheckpoint => {
                     self.flushing.write_recovery_points(&self.partitions, scope.disk, scope.out);

@@ -21,7 +21,7 @@
 //! | `batch.rs`, `channels.rs` | build and deliver requests; independent of where the metadata is kept |
 //!
 //! Limit (simulation): the znodes `/admin/reassign_partitions`, `/admin/preferred_replica_election`,
-//! `/isr_change_notification` and `/feature` are not used, `delete.topic.enable` is always true, and a broker's
+//! `/isr_change_notification` and `/feature` are not used, and a broker's
 //! endpoints do not change while it is registered.
 //!
 //! Limit (simulation): the controller's reads and writes of ZooKeeper take network round trips and disk syncs,

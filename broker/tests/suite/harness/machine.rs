@@ -1,7 +1,7 @@
 //! A test machine, whose config and disk persist while its process crashes and restarts.
 
 use kafkasim_broker::config::NodeConfig;
-use kafkasim_broker::ids::{BrokerEpoch, NodeId};
+use kafkasim_broker::ids::BrokerEpoch;
 use kafkasim_broker::testing::ReplicaManager;
 use kafkasim_broker::time::Instant;
 use kafkasim_broker::{MemoryDisk, Outbox, UnsyncedData};
@@ -56,16 +56,9 @@ impl<P> Machine<P> {
 }
 
 impl Machine<ReplicaManager> {
-    /// Boots the replica manager of a broker that is registered with `epoch` and knows the active controller.
-    pub fn boot_registered(
-        &mut self,
-        epoch: BrokerEpoch,
-        controller: NodeId,
-        now: Instant,
-        out: &mut Outbox,
-    ) {
+    /// Boots the replica manager of a broker that is registered with `epoch`.
+    pub fn boot_registered(&mut self, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
         let manager = self.boot(|config, seed, disk| ReplicaManager::boot(config, seed, now, disk, out));
         manager.set_broker_epoch(epoch);
-        manager.set_controller(Some(controller), now, out);
     }
 }

@@ -127,7 +127,7 @@ impl Model {
         self.leave(id);
         let broker = self.brokers.get_mut(&id).expect("a known broker");
         let mut out = Outbox::default();
-        broker.machine.boot_registered(epoch, CONTROLLER, self.now, &mut out);
+        broker.machine.boot_registered(epoch, self.now, &mut out);
         broker.image = MetadataImage::default();
         broker.applied = 0;
         self.apply_effects(id, out);
@@ -153,6 +153,13 @@ impl Model {
             match effect {
                 Outgoing::Call(call) => {
                     self.calls.send_request(CallOrigin::of(from, boot, &call), call.request)
+                }
+                Outgoing::CallController(call) => {
+                    let (caller, id, request) = (call.caller, call.id, call.request);
+                    self.calls.send_request(
+                        CallOrigin { node: from, boot, caller, id, target: CONTROLLER },
+                        request,
+                    )
                 }
                 Outgoing::Reply { to, response } => self.handle_response(to, response),
                 Outgoing::Event(kafkasim_broker::trace::Observation::Truncated { .. }) => {

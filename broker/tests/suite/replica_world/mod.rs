@@ -15,7 +15,6 @@
 //! | `leader t/0 [records=a,b at=4 in=2] [hw=..] [diverging=1@4] [error=..] [start=..] [session=7] [call=-1] [from=..]` | the leader responds to the last fetch |
 //! | `leader disconnects` | the last fetch gets no response |
 //! | `controller t/0 isr=1,2 version=5 [epoch=..]` / `error=..` / `controller timeout` | the controller responds to the last AlterPartition |
-//! | `active-controller 8`, `active-controller none` | another controller is active, or none |
 //! | `wait 500` | milliseconds pass, timers fire |
 //! | `close` | the client's connection closes |
 //! | `synced`, `shutdown`, `crash`, `power loss` | the disk completes its syncs; the broker stops and boots again |
@@ -83,10 +82,6 @@ impl World {
                 let response = AlterPartitionResponse::default().with_error_code(args.error());
                 self.controller(Ok(response.into()), &mut out);
             }
-            ("active-controller", Some(id)) => {
-                let id = id.parse().ok().map(NodeId);
-                self.with(&mut out, |b, scope| b.set_controller(id, scope.now, scope.out));
-            }
             ("controller", _) => self.controller(Ok(self.alter_partition_response(&args)), &mut out),
             ("wait", Some(ms)) => self.wait(ms.parse().expect("milliseconds"), &mut out),
             ("close", _) => self.with(&mut out, |b, _| b.connection_closed(client())),
@@ -122,7 +117,7 @@ impl World {
                 Outgoing::Call(call) if call.caller == Caller::Fetcher => {
                     self.last_fetch = Some((call.id, call.to))
                 }
-                Outgoing::Call(call) => self.last_proposal = call.id,
+                Outgoing::CallController(call) => self.last_proposal = call.id,
                 Outgoing::Reply { response: Response::Fetch(body), .. } if body.session_id != 0 => {
                     self.last_session = body.session_id;
                 }
@@ -160,7 +155,7 @@ impl World {
     fn boot(&mut self, out: &mut Outbox) {
         let epoch = 101 + self.machine().boots as i64 * 100;
         let now = self.now;
-        self.machine().boot_registered(epoch, CONTROLLER, now, out);
+        self.machine().boot_registered(epoch, now, out);
         self.register(ME, epoch);
     }
 

@@ -4,7 +4,7 @@
 use kafkasim_broker::io::Disk;
 use kafkasim_broker::log::{PartitionLog, batches};
 use kafkasim_broker::metadata::MetadataImage;
-use kafkasim_broker::testing::{Call, Outgoing, ReplyTo};
+use kafkasim_broker::testing::{Outgoing, ReplyTo};
 use kafkasim_broker::trace::Observation;
 use kafkasim_broker::wire::messages::FetchResponse;
 use kafkasim_broker::wire::{ErrorCode, Request, Response};
@@ -21,7 +21,10 @@ pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
         }
         Outgoing::NoReply { to } => Some(format!("no reply #{}", to.correlation_id)),
         Outgoing::Disconnect { to } => Some(format!("disconnect #{}", to.correlation_id)),
-        Outgoing::Call(call) => Some(sent_request(call, image)),
+        Outgoing::Call(call) => Some(format!("request to {}{}", call.to, sent_request(&call.request, image))),
+        Outgoing::CallController(call) => {
+            Some(format!("request to the controller{}", sent_request(&call.request, image)))
+        }
         Outgoing::Event(observation) => observed(observation),
         Outgoing::Halt { reason } | Outgoing::LogDirFailed { reason, .. } => Some(format!("halt: {reason}")),
     }
@@ -122,8 +125,8 @@ fn reply(to: &ReplyTo, response: &Response, image: &MetadataImage) -> String {
     format!("reply #{}: {what}", to.correlation_id)
 }
 
-fn sent_request(call: &Call, image: &MetadataImage) -> String {
-    match &call.request {
+fn sent_request(request: &Request, image: &MetadataImage) -> String {
+    match request {
         Request::Fetch(request) => {
             let mut parts = Vec::new();
             for sent_request in &request.topics {
@@ -148,7 +151,7 @@ fn sent_request(call: &Call, image: &MetadataImage) -> String {
             };
             let what = if parts.is_empty() { "on".to_string() } else { parts.join(", ") };
             let epoch = request.replica_state.replica_epoch;
-            format!("request to {} as {epoch}{session}: fetch {what}", call.to)
+            format!(" as {epoch}{session}: fetch {what}")
         }
         Request::AlterPartition(request) => {
             let mut parts = Vec::new();
@@ -166,9 +169,9 @@ fn sent_request(call: &Call, image: &MetadataImage) -> String {
                     ));
                 }
             }
-            format!("request to {}: {}", call.to, parts.join("; "))
+            format!(": {}", parts.join("; "))
         }
-        other => format!("{other:?}"),
+        other => format!(": {other:?}"),
     }
 }
 

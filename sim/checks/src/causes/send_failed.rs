@@ -31,7 +31,11 @@ pub fn observe(observed: Observed<'_>, outages: &Outages, labels: &mut Labels) -
             } else if error.is_rejection() {
                 return None;
             } else {
-                let delay = delay(producer, Some(partition), observed.step.sent_at?, outages, model);
+                let delay = if model.client(host).overtaken.contains_key(&(partition.clone(), values[0])) {
+                    Some(Delay::Outage(WriteWait::OVERTAKEN))
+                } else {
+                    delay(producer, Some(partition), observed.step.sent_at?, outages, model)
+                };
                 (error, exhausted_limit(host, *error, &producer.limits, delay, observed)?)
             }
         }

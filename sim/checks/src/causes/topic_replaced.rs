@@ -9,7 +9,7 @@ use reports::model::CauseKind;
 use state::{ContributingEvent, EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
-use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED};
+use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED, UNREAD};
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::group_reads;
 use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
@@ -42,7 +42,7 @@ impl Behaviour for ReplacedTopic {
                 &[
                     (Duplicate, DUPLICATED),
                     (ChangedResult, LOST),
-                    (Skipped, None),
+                    (Skipped, UNREAD),
                     (OutputNotDelivered, None),
                 ],
                 NO_PROGRESS,
@@ -71,6 +71,7 @@ pub struct ReplacedTopics;
 impl Detector for ReplacedTopics {
     fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         label_repeated_input(observed, context, labels);
+        label_skipped_start(observed, context, labels);
         let Observed { event, step, model } = observed;
         let EventData::Node(Observation::MetadataCommitted {
             record: MetadataEvent::TopicCreated { topic, .. },
@@ -120,6 +121,24 @@ impl Detector for ReplacedTopics {
                 }
             }
         }
+    }
+}
+
+/// Labels the offsets of a new topic that a consumer without a group may skip, because it keeps its position in the old one.
+fn label_skipped_start(Observed { event, model, .. }: Observed<'_>, context: &Context, labels: &mut Labels) {
+    let EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) = &event.data else { return };
+    let Some(deletion) = context.deleted_topics.get(&**topic) else { return };
+    if !event.host.is_some_and(|host| model.config().is_application_consumer(host)) {
+        return;
+    }
+    for (index, log) in model.logs().filter(|(_, log)| *log.id.partition.topic == **topic) {
+        let old_offsets = 0..model.deleted_topic_end(&log.id.partition);
+        let scope = Subject::Reads(index, ReaderClass::Standalone).over(old_offsets);
+        labels.add(Label::caused_by(
+            ReplacedTopic(log.id.partition.topic.clone(), Carryover::Offset),
+            scope,
+            deletion.request.clone(),
+        ));
     }
 }
 

@@ -46,6 +46,9 @@ impl From<BrokerList> for WriteWait {
 }
 
 impl WriteWait {
+    /// The wait of a batch that a later one has overtaken.
+    pub const OVERTAKEN: WriteWait = WriteWait(WaitReason::Overtaken, Detail::Note("KAFKA-14312"));
+
     pub fn reason(self) -> WaitReason {
         self.0
     }

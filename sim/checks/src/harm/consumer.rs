@@ -1,6 +1,6 @@
 //! `reads-monotonic` (H-3): a consumer neither re-reads nor skips records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use broker::ids::{Offset, TopicPartition};
@@ -32,13 +32,16 @@ enum ReadViolation {
 ///
 /// Between two position changes, delivered offsets increase strictly, and a gap contains no committed record,
 /// except aborted ones for a `read_committed` consumer. `auto.offset.reset` never moves a consumer whose
-/// position is valid. A consumer that switches to another topic of the same name has no position there yet.
+/// position is valid. A consumer that switches to another topic of the same name has no position there yet. If it
+/// continues there at its old offset, the records before that are unread.
 ///
 /// Limit (checks): what clients read from a topic after its deletion is not compared.
 #[derive(Debug, Default)]
 pub struct ReadsMonotonic {
     /// The next offset that each consumer should read, by host and partition.
     positions: BTreeMap<(HostId, PartitionKey), Position>,
+    /// The partitions in which a consumer without a group has the position that it had in a deleted topic.
+    carried_over: BTreeSet<(HostId, TopicPartition)>,
 }
 
 /// The next offset that a consumer is to read, and the event since which the log has been known to reach it.
@@ -100,6 +103,13 @@ impl ReadsMonotonic {
         findings: &mut Findings,
     ) {
         let Some((first, _)) = records.first() else { return };
+        if !self.carried_over.is_empty()
+            && self.carried_over.remove(&(host, partition.clone()))
+            && let Some(log) = model.log_of(partition)
+        {
+            let end = model.deleted_topic_end(partition).min(*first);
+            report_skipped(host, log, model.log(log).start..end, 0, model, findings);
+        }
         let position = self.positions.entry((host, model.key_of(partition))).or_insert(Position {
             next: *first,
             since: event.event,
@@ -131,6 +141,9 @@ impl ReadsMonotonic {
         findings: &mut Findings,
     ) {
         let PositionChange { partition, offset, reason } = change;
+        if reason != PositionReason::TruncationDetected {
+            self.carried_over.remove(&(host, partition.clone()));
+        }
         // A committed offset may have been read at any earlier time.
         let since = if reason == PositionReason::Committed { 0 } else { event.event };
         let was_beyond_end = reason == PositionReason::Committed
@@ -194,10 +207,16 @@ impl Check for ReadsMonotonic {
             // Stale metadata can also switch the consumer back to the deleted topic.
             EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
                 let is_of_topic = |partition: &TopicPartition| *partition.topic == **topic;
-                self.positions
-                    .retain(|(reader, partition), _| *reader != host || !is_of_topic(&partition.name));
+                let old = self
+                    .positions
+                    .extract_if(.., |(reader, key), _| *reader == host && is_of_topic(&key.name));
+                let old: Vec<_> = old.map(|((reader, key), _)| (reader, key.name)).collect();
+                if model.config().is_application_consumer(host) {
+                    self.carried_over.extend(old);
+                }
             }
             EventData::World(WorldEvent::Started { .. }) => {
+                self.carried_over.retain(|(reader, _)| *reader != host);
                 self.positions.retain(|(reader, _), _| *reader != host)
             }
             _ => {}

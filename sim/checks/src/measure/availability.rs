@@ -235,6 +235,10 @@ impl AvailabilityTracker {
         if self.first_unstable.map(|(offset, _)| offset) == first {
             return;
         }
+        if first.is_some() {
+            // Its records may have been sent before the last delivery.
+            self.unread_since.get_or_insert(at);
+        }
         let before = std::mem::replace(&mut self.first_unstable, first.map(|offset| (offset, at)));
         if let Some((offset, since)) = before {
             let time = at - since.max(self.read_at.unwrap_or(since));
@@ -298,9 +302,12 @@ impl AvailabilityTracker {
         Some(sent)
     }
 
-    /// Ends the wait of a producer that has stopped.
-    pub fn on_producer_stopped(&mut self, producer: HostId, at: Instant) {
-        let oldest = self.waiting.remove(&producer).and_then(|records| records.oldest());
+    /// Ends the wait of a producer that has stopped. If its `send` was blocked, that record has waited for each partition
+    /// that the producer wrote to and that has no leader.
+    pub fn on_producer_stopped(&mut self, producer: HostId, blocked_since: Option<Instant>, at: Instant) {
+        let blocked_since = blocked_since.filter(|_| self.leaderless.is_some());
+        let oldest =
+            self.waiting.remove(&producer).and_then(|records| earliest(records.oldest(), blocked_since));
         if let Some(sent) = oldest {
             self.producer_waits.waited(producer, sent, at, self.succeeded_at);
             if at - sent >= STALL_THRESHOLD + self.linger {

@@ -108,6 +108,8 @@ pub struct Meter {
     transaction_log_changed_at: Instant,
     /// The start and the end of the time for which each application was blocked since its last record.
     blocked: VecMap<HostId, (Instant, Instant)>,
+    /// Since when each application has been blocked for lack of metadata, if it still is.
+    awaiting_metadata: VecMap<HostId, Instant>,
     /// The partitions on which sends of each producer have failed since its last acknowledgement.
     failing: VecMap<HostId, VecSet<TopicPartition>>,
 }
@@ -265,11 +267,14 @@ impl Meter {
         observer: &mut dyn MeterObserver,
     ) {
         match data {
+            HistoryEvent::AwaitsMetadata => _ = self.awaiting_metadata.insert(host, event.at),
             HistoryEvent::Blocked { time } => {
+                self.awaiting_metadata.remove(&host);
                 let since = Instant(event.at.0.saturating_sub(time.as_micros() as u64));
                 self.blocked.entry(host).or_insert((since, event.at)).1 = event.at;
             }
             HistoryEvent::Sent { partition, values } => {
+                self.awaiting_metadata.remove(&host);
                 // A record that is written long after a slow commit has not waited for it.
                 let blocked =
                     self.blocked.remove(&host).filter(|(_, end)| event.at - *end <= Duration::from_secs(1));
@@ -377,8 +382,9 @@ impl Meter {
             WorldEvent::Stopped { .. } | WorldEvent::Paused => {
                 self.causes.mark_down(host, event.event, event.at);
                 if matches!(data, WorldEvent::Stopped { .. }) {
+                    let blocked_since = self.awaiting_metadata.remove(&host);
                     for tracker in self.partitions.values_mut() {
-                        tracker.on_producer_stopped(host, event.at);
+                        tracker.on_producer_stopped(host, blocked_since, event.at);
                     }
                 }
                 self.for_each_led_partition(host, model, |tracker| tracker.on_leader_lost(event.at));

@@ -472,10 +472,17 @@ fn releases() -> String {
     behaviour("automatically created topics have the controller's defaults", |release| {
         release.defers_topic_defaults
     });
+    behaviour("a heartbeat times out after half a session, and not after one interval", |release| {
+        release.heartbeat_waits_half_session
+    });
     behaviour("ZooKeeper mode is simulated", |release| release.has_zookeeper_mode);
     behaviour(
         "bug KAFKA-20734: a partition without a leader gets no transaction marker; simulated, with the cause `marker-skipped`",
         |release| release.skips_markers,
+    );
+    behaviour(
+        "bug KAFKA-14312: a leader accepts a producer's later batch first, and refuses the earlier one until it expires; simulated, unless `corrected` has `first-batch-overtaken`",
+        |_| true,
     );
     for bug in KNOWN_BUGS {
         let title = format!("bug {} ({}): {}", code(bug.defect.id()), bug.issue, bug.effect);

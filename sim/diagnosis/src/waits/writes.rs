@@ -66,7 +66,9 @@ impl WriteReasons<'_> {
             }
         }
         let rest = (to - from).saturating_sub(times.values().sum());
-        if let Some(reason) = producers.iter().find_map(|producer| self.of_producer(producer, period, rest)) {
+        if let Some(reason) =
+            producers.iter().find_map(|producer| self.of_producer(producer, partition, period, rest))
+        {
             times.insert(reason, rest);
         }
         summarize(&times, from, to, model)
@@ -76,6 +78,7 @@ impl WriteReasons<'_> {
     fn of_producer(
         &self,
         producer: &ProducerSpec,
+        partition: &TopicPartition,
         period: (Instant, Instant),
         rest: Duration,
     ) -> Option<Reason> {
@@ -83,6 +86,12 @@ impl WriteReasons<'_> {
         let model = self.model;
         if let Some(list) = self.outages.bootstrap_waits.longer_than(rest / 2, producer.host, period) {
             return Some(WriteWait::from(list).into());
+        }
+        let mut overtaken = model.client(producer.host).overtaken.iter();
+        if overtaken
+            .any(|((of, _), (first, last))| of == partition && to.min(*last) - from.max(*first) > rest / 2)
+        {
+            return Some(WriteWait::OVERTAKEN.into());
         }
         // After a failed send, the outage lasts until the next record, however late that is.
         let waited = rest.min(producer.limits.delivery_timeout);

@@ -47,7 +47,8 @@ impl ClusterSettings {
             network: NetworkSettings {
                 client_id: config.client_id_of(name),
                 request_timeout: config.response_timeout(),
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
+                reconnect: config.reconnect(),
+                setup_timeouts: (config.setup_timeout, config.setup_timeout_max),
                 max_in_flight: 100,
                 is_librdkafka: config.socket_timeout.is_some(),
             },
@@ -317,6 +318,11 @@ impl<T> ClusterClient<T> {
     /// Returns whether this node is in reconnect backoff after a closed or failed connection.
     pub fn is_unavailable(&self, node: NodeId, now: Instant) -> bool {
         self.network.is_unavailable(node, now)
+    }
+
+    /// Closes the connection to a node, which fails its requests in the next step.
+    pub fn close(&mut self, node: NodeId, now: Instant) {
+        self.network.close(node, now);
     }
 
     /// Returns whether there is an open connection to this node.

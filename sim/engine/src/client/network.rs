@@ -25,11 +25,6 @@ use rand::Rng;
 
 use crate::host::Outputs;
 
-/// `socket.connection.setup.timeout.ms` (KIP-601).
-const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
-/// `socket.connection.setup.timeout.max.ms` (KIP-601), and librdkafka's `socket.connection.setup.timeout.ms`.
-const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
-
 /// librdkafka's longest reconnect backoff while no broker is connected. It then starts over from
 /// `bootstrap.servers` without a backoff (`rd_kafka_rebootstrap`).
 ///
@@ -50,6 +45,8 @@ pub struct NetworkSettings {
     pub request_timeout: Duration,
     /// `reconnect.backoff.ms` and its maximum.
     pub reconnect: Backoff,
+    /// `socket.connection.setup.timeout.ms` and its maximum, which librdkafka does not have (KIP-601).
+    pub setup_timeouts: (Duration, Duration),
     /// `max.in.flight.requests.per.connection`.
     pub max_in_flight: usize,
     /// Whether the client is librdkafka, which hardly backs off while it has no connection at all.
@@ -116,6 +113,8 @@ struct Peer<T> {
     in_flight: VecDeque<InFlight<T>>,
     /// The end of quota throttling; nothing is sent before then, even on a new connection.
     throttled_until: Option<Instant>,
+    /// When the client asked to close the connection, until its next timer does so.
+    closing_since: Option<Instant>,
 }
 
 impl<T> Peer<T> {
@@ -127,6 +126,7 @@ impl<T> Peer<T> {
             is_wanted: false,
             in_flight: VecDeque::new(),
             throttled_until: None,
+            closing_since: None,
         }
     }
 
@@ -137,15 +137,18 @@ impl<T> Peer<T> {
 
     /// Returns the time that an attempt to connect may take.
     fn setup_timeout(&self, settings: &NetworkSettings) -> Duration {
+        let (first, max) = settings.setup_timeouts;
         if settings.is_librdkafka {
-            return SETUP_TIMEOUT_MAX;
+            return first;
         }
-        CONNECTION_SETUP_TIMEOUT.saturating_mul(1 << self.failed_connects.min(4)).min(SETUP_TIMEOUT_MAX)
+        first.saturating_mul(1 << self.failed_connects.min(20)).min(max)
     }
 
     /// Returns whether the open connection can take another request now.
     fn can_send_more(&self, max_in_flight: usize, now: Instant) -> bool {
-        self.in_flight.len() < max_in_flight && self.throttled_until.is_none_or(|until| until <= now)
+        self.in_flight.len() < max_in_flight
+            && self.closing_since.is_none()
+            && self.throttled_until.is_none_or(|until| until <= now)
     }
 
     /// Throttles the connection and extends the timeouts of in-flight requests by the same time
@@ -276,6 +279,14 @@ impl<T> Network<T> {
                 self.by_connection.remove(&connection);
                 out.effects.push(Effect::Close { connection });
             }
+        }
+    }
+
+    /// Has the open connection to a node closed at the next timer, which is due at once. Its requests then fail
+    /// (`ConsumerNetworkClient.disconnectAsync`).
+    pub fn close(&mut self, node: NodeId, now: Instant) {
+        if let Some(peer) = self.peers.get_mut(&node).filter(|peer| matches!(peer.state, State::Up { .. })) {
+            peer.closing_since = Some(now);
         }
     }
 
@@ -440,6 +451,9 @@ impl<T> Network<T> {
                 State::Connecting { deadline, .. } if deadline <= now => {
                     self.disconnect(node, RequestFailure::Disconnected, now, out, events);
                 }
+                State::Up { .. } if peer.closing_since.is_some() => {
+                    self.disconnect(node, RequestFailure::Disconnected, now, out, events);
+                }
                 State::Up { .. } if peer.deadline().is_some_and(|at| at <= now) => {
                     self.disconnect(node, RequestFailure::TimedOut, now, out, events);
                 }
@@ -480,6 +494,7 @@ impl<T> Network<T> {
         peer.failed_connects = if was_open { 0 } else { peer.failed_connects.saturating_add(1) };
         let retry_at = now + self.settings.reconnect.after(peer.failures, &mut self.rng);
         peer.state = State::Down { retry_at };
+        peer.closing_since = None;
         for request in peer.in_flight.drain(..) {
             events.push(NetworkEvent::Finished { node, tag: request.tag, result: Err(reason) });
         }
@@ -509,7 +524,7 @@ impl<T> Network<T> {
                 State::Down { retry_at } if peer.is_wanted => Some(retry_at),
                 State::Down { .. } => None,
                 State::Connecting { deadline, .. } => Some(deadline),
-                State::Up { .. } => earliest(peer.deadline(), peer.throttled_until),
+                State::Up { .. } => peer.closing_since.or(earliest(peer.deadline(), peer.throttled_until)),
             };
             earliest(soonest, peer_deadline)
         })
@@ -555,5 +570,26 @@ impl<T> Network<T> {
             }
         }
         best.map(|(_, node)| node)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kip_601_the_setup_timeout_doubles_up_to_its_maximum() {
+        let second = Duration::from_secs(1);
+        let settings = NetworkSettings {
+            client_id: String::new(),
+            request_timeout: second,
+            reconnect: Backoff { initial: second, max: second },
+            setup_timeouts: (second * 2, second * 5),
+            max_in_flight: 1,
+            is_librdkafka: false,
+        };
+        let after =
+            |failed_connects| Peer::<()> { failed_connects, ..Peer::unused() }.setup_timeout(&settings);
+        assert_eq!([0, 1, 2].map(after), [2, 4, 5].map(Duration::from_secs));
     }
 }

@@ -190,6 +190,8 @@ struct Pending {
     since: Instant,
     /// How long before `since` it would have been sent, if records are batched under steady load.
     held_for: Duration,
+    /// Whether `send` has found no metadata for it.
+    awaits_metadata: bool,
 }
 
 struct ProduceMachine {
@@ -287,6 +289,7 @@ impl ProduceMachine {
         let id = Value::new(self.number, self.count);
         self.count += 1;
         Some(Pending {
+            awaits_metadata: false,
             id,
             original: Some(original),
             key,
@@ -361,7 +364,16 @@ impl ProduceMachine {
         let since = now;
         let is_tombstone =
             self.load.tombstones.is_some_and(|fraction| self.rng.gen_range(0..Ppm::ONE.0) < fraction.0);
-        Some(Pending { id, original: None, key, value_bytes, is_tombstone, since, held_for })
+        Some(Pending {
+            id,
+            original: None,
+            key,
+            value_bytes,
+            is_tombstone,
+            since,
+            held_for,
+            awaits_metadata: false,
+        })
     }
 
     /// Returns a record timestamp in milliseconds since 1970; never negative, because producers reject that.
@@ -374,7 +386,7 @@ impl ProduceMachine {
     }
 
     /// Passes a record to the producer. Returns `false` if the application is now blocked.
-    fn try_send(&mut self, record: Pending, now: Instant, out: &mut Outputs) -> bool {
+    fn try_send(&mut self, mut record: Pending, now: Instant, out: &mut Outputs) -> bool {
         if let Some(transactions) = &mut self.transactions {
             transactions.begin(&mut self.producer, now, out);
         }
@@ -412,6 +424,11 @@ impl ProduceMachine {
         self.next_at += self.load.interval * copies as u32;
         let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.would_block());
         if is_blocked && !self.is_stopped && now - record.since < self.load.config.max_block {
+            if matches!(sent, Err(SendError::NoMetadata))
+                && !std::mem::replace(&mut record.awaits_metadata, true)
+            {
+                out.history.push(HistoryEvent::AwaitsMetadata);
+            }
             self.pending = Some(record);
             return false;
         }

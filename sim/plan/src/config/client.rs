@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use broker::config::{ConfigError, ConfigKind, INT, LONG, LONG_OR_NONE, POSITIVE, flag, ms, ms_or_unlimited};
+use broker::config::{
+    ConfigError, ConfigKind, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE, flag, ms, ms_or_unlimited,
+};
 use broker::io::Listener;
 use broker::metadata::{GROUP_VERSION, STREAMS_VERSION};
 use broker::settings;
@@ -56,6 +58,8 @@ settings! {
         max_block: Duration = ms("max.block.ms", "60000", "ms", LONG),
         /// Java only: whether records without a key prefer the partitions with few queued batches (KIP-794).
         is_adaptive: bool = flag("partitioner.adaptive.partitioning.enable", "true", "none", ConfigKind::Bool),
+        /// Java only: how long a leader may take no records before those without a key avoid it; 0 means any time (KIP-794).
+        availability_timeout: Duration = ms("partitioner.availability.timeout.ms", "0", "ms", LONG),
         /// Maximum size of a request.
         max_request_size: u32 = count("max.request.size", "1048576", "bytes", INT),
         /// Initial backoff before a request is retried.
@@ -64,8 +68,12 @@ settings! {
         retry_backoff_max: Duration = ms("retry.backoff.max.ms", "1000", "ms", LONG),
         /// Initial backoff before reconnecting to a broker.
         reconnect_backoff: Duration = ms("reconnect.backoff.ms", "50", "ms", LONG),
-        /// Maximum backoff before reconnecting to a broker.
+        /// Maximum backoff before reconnecting to a broker. If only reconnect.backoff.ms is set, the backoff is constant.
         reconnect_backoff_max: Duration = ms("reconnect.backoff.max.ms", "1000", "ms", LONG),
+        /// How long the first attempt to connect to a broker may take. In Java it doubles with each failure (KIP-601).
+        setup_timeout: Duration = ms("socket.connection.setup.timeout.ms", "10000", "ms", LONG_POSITIVE),
+        /// Java only: how long any attempt to connect to a broker may take.
+        setup_timeout_max: Duration = ms("socket.connection.setup.timeout.max.ms", "30000", "ms", LONG_POSITIVE),
         /// Age at which metadata is refreshed.
         metadata_max_age: Duration = ms("metadata.max.age.ms", "300000", "ms", LONG),
         /// Idle time after which the client closes a connection.
@@ -154,8 +162,12 @@ settings! {
         retry_backoff_max: Duration = ms("retry.backoff.max.ms", "1000", "ms", LONG),
         /// Initial backoff before reconnecting to a broker.
         reconnect_backoff: Duration = ms("reconnect.backoff.ms", "50", "ms", LONG),
-        /// Maximum backoff before reconnecting to a broker.
+        /// Maximum backoff before reconnecting to a broker. If only reconnect.backoff.ms is set, the backoff is constant.
         reconnect_backoff_max: Duration = ms("reconnect.backoff.max.ms", "1000", "ms", LONG),
+        /// How long the first attempt to connect to a broker may take. In Java it doubles with each failure (KIP-601).
+        setup_timeout: Duration = ms("socket.connection.setup.timeout.ms", "10000", "ms", LONG_POSITIVE),
+        /// Java only: how long any attempt to connect to a broker may take.
+        setup_timeout_max: Duration = ms("socket.connection.setup.timeout.max.ms", "30000", "ms", LONG_POSITIVE),
         /// Age at which metadata is refreshed.
         metadata_max_age: Duration = ms("metadata.max.age.ms", "300000", "ms", LONG),
         /// Idle time after which the client closes a connection.
@@ -180,8 +192,12 @@ settings! {
         retry_backoff_max: Duration = ms("retry.backoff.max.ms", "1000", "ms", LONG),
         /// Initial backoff before reconnecting to a broker.
         reconnect_backoff: Duration = ms("reconnect.backoff.ms", "50", "ms", LONG),
-        /// Maximum backoff before reconnecting to a broker.
+        /// Maximum backoff before reconnecting to a broker. If only reconnect.backoff.ms is set, the backoff is constant.
         reconnect_backoff_max: Duration = ms("reconnect.backoff.max.ms", "1000", "ms", LONG),
+        /// How long the first attempt to connect to a broker may take. It doubles with each failure (KIP-601).
+        setup_timeout: Duration = ms("socket.connection.setup.timeout.ms", "10000", "ms", LONG_POSITIVE),
+        /// How long any attempt to connect to a broker may take.
+        setup_timeout_max: Duration = ms("socket.connection.setup.timeout.max.ms", "30000", "ms", LONG_POSITIVE),
         /// Age at which metadata is refreshed.
         metadata_max_age: Duration = ms("metadata.max.age.ms", "300000", "ms", LONG),
     }
@@ -198,6 +214,14 @@ pub enum OffsetReset {
     ByDuration(Duration),
     /// No automatic reset: the application has to choose a position.
     None,
+}
+
+/// Returns the reconnect backoff, which is constant if only its initial value is given
+/// (`CommonClientConfigs.postProcessReconnectBackoffConfigs`). The other libraries' defaults include a maximum.
+fn reconnect(initial: Duration, max: Duration, given: &BTreeMap<String, String>) -> Backoff {
+    let is_constant =
+        given.contains_key("reconnect.backoff.ms") && !given.contains_key("reconnect.backoff.max.ms");
+    Backoff { initial, max: if is_constant { initial } else { max } }
 }
 
 impl ProducerConfig {
@@ -243,14 +267,20 @@ impl ProducerConfig {
         Ok(config)
     }
 
+    /// Returns the backoff between attempts to connect.
+    pub fn reconnect(&self) -> Backoff {
+        reconnect(self.reconnect_backoff, self.reconnect_backoff_max, &self.given)
+    }
+
     /// Returns the backoff between retries.
     pub fn retry(&self) -> Backoff {
         Backoff { initial: self.retry_backoff.min(self.retry_backoff_max), max: self.retry_backoff_max }
     }
 
-    /// Returns whether these are the configs of a Java producer. Those of librdkafka always have `socket.timeout.ms`.
+    /// Returns whether these are the configs of a Java producer. Only those of librdkafka have both
+    /// `socket.timeout.ms` and `socket.keepalive.enable`.
     pub fn is_java(&self) -> bool {
-        self.socket_timeout.is_none()
+        self.socket_timeout.is_none() || self.keepalive.is_none()
     }
 
     /// Returns how the producer returns to `bootstrap.servers`, or `None` if it never does.
@@ -333,6 +363,11 @@ impl ConsumerConfig {
         Self::over_defaults(values)
     }
 
+    /// Returns the backoff between attempts to connect.
+    pub fn reconnect(&self) -> Backoff {
+        reconnect(self.reconnect_backoff, self.reconnect_backoff_max, &self.given)
+    }
+
     /// Returns the backoff between retries.
     pub fn retry(&self) -> Backoff {
         Backoff { initial: self.retry_backoff.min(self.retry_backoff_max), max: self.retry_backoff_max }
@@ -347,6 +382,11 @@ impl AdminConfig {
     /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Self::over_defaults(values)
+    }
+
+    /// Returns the backoff between attempts to connect.
+    pub fn reconnect(&self) -> Backoff {
+        reconnect(self.reconnect_backoff, self.reconnect_backoff_max, &self.given)
     }
 
     /// Returns the backoff between retries.
@@ -589,5 +629,13 @@ mod tests {
             error.to_string(),
             "config auto.offset.reset = \"newest\": earliest, latest, none or by_duration:PT1H"
         );
+    }
+
+    /// Source: `CommonClientConfigs.postProcessReconnectBackoffConfigs` of Kafka 4.4.0.
+    #[test]
+    fn a_reconnect_backoff_without_a_maximum_is_constant() {
+        let given = BTreeMap::from([("reconnect.backoff.ms".to_owned(), "200".to_owned())]);
+        assert_eq!(ProducerConfig::from_map(&given).unwrap().reconnect().max, Duration::from_millis(200));
+        assert_eq!(ProducerConfig::default().reconnect().max, Duration::from_secs(1));
     }
 }

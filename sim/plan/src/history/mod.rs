@@ -274,6 +274,10 @@ pub enum HistoryEvent {
     /// The application was blocked in `send` for this long, by its own clock, because `buffer.memory` was
     /// exhausted or metadata was unavailable.
     Blocked { time: Duration },
+    /// `send` has begun to block, because the producer has no metadata of its topic.
+    AwaitsMetadata,
+    /// An attempt of the operator got no response, and is repeated. It may still be executed, even after the task has ended.
+    AttemptAbandoned { fault: String, n: u32 },
     /// A broker throttled the client for exceeding its quota; the client sends it nothing before this time
     /// (KIP-219).
     Throttled { until: Instant },

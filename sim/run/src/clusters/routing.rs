@@ -92,6 +92,7 @@ impl Cluster {
                 | GroupTarget { group, .. }
                 | GroupMembers { group, .. }
                 | GroupEmpty { group }
+                | GroupTombstonesAppended { group }
                 | GroupDeleted { group }
                 | HeartbeatInOtherEpoch { group, .. }
                 | SessionExpired { group },

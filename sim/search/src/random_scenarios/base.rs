@@ -186,7 +186,7 @@ impl BaseScenario {
             self.add(&format!("release = '{}'", has.release), rng);
         }
         if has.safety {
-            self.add("corrected = ['marker-skipped']", rng);
+            self.add("corrected = ['first-batch-overtaken', 'marker-skipped']", rng);
         }
         if has.zookeeper {
             self.add("coordination = 'zookeeper'", rng);

@@ -116,8 +116,12 @@ impl Features {
         // A stream application does not survive the defect `resent-write` in one of its topics.
         has.stream &= kind == Kind::Queries || !(has.safety && zookeeper);
         has.safety &= !(has.stream && zookeeper);
+        // Nor do brokers survive it in `__remote_log_metadata`.
+        has.tiered_storage &= kind == Kind::Tiered || !(has.safety && zookeeper);
+        has.safety &= !(has.tiered_storage && zookeeper);
         // The clusters share their configs, and ZooKeeper mode refuses those of a migration and of share groups.
         has.zookeeper_target = has.mirror
+            && !(has.safety && has.tiered_storage)
             && !migration
             && !is_older
             && !has.share_group

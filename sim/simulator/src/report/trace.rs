@@ -279,6 +279,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::GroupAssigned { group, generation, assignment } => {
             (Info, format!("group {group} generation {generation}: {}", assignments(assignment)))
         }
+        Observation::GroupTombstonesAppended { group } => {
+            (Debug, format!("appends the tombstones of group {group}"))
+        }
         Observation::GroupEmpty { group } => (Info, format!("group {group} has no members")),
         Observation::HeartbeatInOtherEpoch { group, member, epoch } => (
             Debug,
@@ -503,6 +506,10 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             (Info, format!("{partition} {word} {}: {error}{setting}", records(plan, values)))
         }
         HistoryEvent::Throttled { until } => (Debug, format!("throttled until {until}")),
+        HistoryEvent::AttemptAbandoned { fault, n } => {
+            (Debug, format!("{fault}#{n}: an attempt got no response"))
+        }
+        HistoryEvent::AwaitsMetadata => (Debug, "send() waits for metadata".to_owned()),
         HistoryEvent::Blocked { time } => (Info, format!("send() blocked for {} ms", time.as_millis())),
         HistoryEvent::Refused { topic, value, error, setting, .. } => {
             (Info, format!("{topic} send() rejected {}: {error} ({setting})", records(plan, &[*value])))

@@ -34,7 +34,7 @@ impl LedgerReader {
         if let Some((id, _)) = config.share_group_of(host) {
             return Some(LedgerReader::ShareGroup(id.clone()));
         }
-        if !config.consumers.iter().any(|consumer| consumer.host == host && !consumer.is_verifier) {
+        if !config.is_application_consumer(host) {
             return None;
         }
         Some(LedgerReader::Consumer(host))

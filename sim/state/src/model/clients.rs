@@ -28,6 +28,11 @@ pub struct Client {
     pub throttled_until: Option<Instant>,
     /// The last acknowledged record of each partition, in this incarnation.
     pub acked: VecMap<TopicPartition, Acked>,
+    /// The newest record of each partition that an idempotent producer has had acknowledged.
+    pub newest_acked: VecMap<TopicPartition, Value>,
+    /// The times of the first and the last refusal of each batch, by its partition and first record, that was out of order
+    /// although a later one had been acknowledged.
+    pub overtaken: VecMap<(TopicPartition, Value), (Instant, Instant)>,
     /// The first and the last record of each partition that failed with an unknown outcome since the last
     /// acknowledgement. Their requests may still be in flight.
     pub indeterminate: VecMap<TopicPartition, (Value, Value)>,
@@ -301,6 +306,8 @@ impl Model {
                     let log = self.log_index.newest.get(partition).copied();
                     let offset = base + values.len() as Offset - 1;
                     client.acked.insert(partition.clone(), Acked { log, offset });
+                    let newest = client.newest_acked.get_or_insert_with(partition, || values[0]);
+                    *newest = values[0].max(*newest);
                 }
                 if !is_idempotent
                     && let Some(base) = *base_offset
@@ -324,6 +331,12 @@ impl Model {
                 if let (Some(ErrorCode::MessageTooLarge), Some(at)) = (error.code(), step.sent_at) {
                     client.splits.entry(partition.clone()).or_default().push((records.1, at));
                 }
+            }
+            HistoryEvent::OutOfSequence { partition, first, .. }
+                if client.newest_acked.get(partition) > Some(first) =>
+            {
+                client.overtaken.entry((partition.clone(), *first)).or_insert((event.at, event.at)).1 =
+                    event.at;
             }
             HistoryEvent::Bootstrap { is_done } => client.bootstrapped += if *is_done { 1 } else { -1 },
             HistoryEvent::BrokersKnown { brokers } => {

@@ -251,6 +251,7 @@ impl Model {
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
+            | Observation::GroupTombstonesAppended { .. }
             | Observation::GroupDeleted { .. }
             | Observation::ZooKeeper(_)
             | Observation::ZkMode(_)

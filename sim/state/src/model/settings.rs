@@ -200,9 +200,13 @@ impl Model {
             .min()
     }
 
-    /// Returns whether an unclean leader election is allowed for this topic now: it is enabled, or an operator waits for one.
+    /// Returns whether an unclean leader election is allowed for this topic now: it is enabled, or an operator's request
+    /// for one may still be executed.
     pub fn may_elect_unclean(&self, topic: &str) -> bool {
-        let mut pending = self.firings.requests().filter(|(firing, _)| firing.end.is_none());
+        let mut pending = self
+            .firings
+            .requests()
+            .filter(|(firing, _)| firing.end.is_none() || firing.has_abandoned_attempt);
         self.enables_unclean(topic)
             || self.external.is_electing_unclean(topic)
             || pending.any(|(_, operation)| operation.unclean_election_topic() == Some(topic))

@@ -124,6 +124,8 @@ impl ClusterState {
             | HistoryEvent::Positioned { .. }
             | HistoryEvent::SentAgain { .. }
             | HistoryEvent::Blocked { .. }
+            | HistoryEvent::AwaitsMetadata
+            | HistoryEvent::AttemptAbandoned { .. }
             | HistoryEvent::Processed { .. }
             | HistoryEvent::RecordProcessed { .. }
             | HistoryEvent::OffsetsCommitted { .. }

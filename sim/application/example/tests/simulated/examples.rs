@@ -30,7 +30,7 @@ fn buggy_billing_skips_an_order() {
     let failure = billing(Version::Buggy).seeds(1..=100).try_run().unwrap_err();
     assert_eq!(failure.checks, ["group-reads-all"]);
     let text = failure.to_string();
-    let steps = ["crash", " fetches orders/", " commits orders/"].map(|step| text.find(step));
+    let steps = [" commits orders/", "crash", " fetches orders/"].map(|step| text.find(step));
     assert!(steps[0].is_some() && steps.is_sorted(), "{text}");
 }
 

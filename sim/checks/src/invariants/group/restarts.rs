@@ -13,8 +13,8 @@ use state::Model;
 ///
 /// An empty group can be replaced by one of another protocol, which counts from 0. The coordinator reports
 /// that once it is committed. A coordinator that is replaced first never does, and its successor loads the
-/// new group from the log. A member that no coordinator has reported before distinguishes this case from a
-/// rollback to old state, which is not allowed.
+/// new group from the log. The appended tombstones, or a member that no coordinator has reported before,
+/// distinguish this case from a rollback to old state, which is not allowed.
 ///
 /// A coordinator does not report the classic groups that it loads, so the first sign of a new one is its
 /// generation. It differs from a downgraded group in that it has none of the earlier members.
@@ -29,6 +29,8 @@ struct ReportedGroup {
     /// Whether the last report was of a consumer or streams group, and not of a classic one.
     has_epochs: bool,
     members: BTreeSet<Arc<str>>,
+    /// Whether a coordinator has appended its tombstones, and none has reported the whole group since.
+    may_be_deleted: bool,
 }
 
 impl GroupRestarts {
@@ -40,6 +42,10 @@ impl GroupRestarts {
             }
             EventData::Node(Observation::GroupAssigned { group, generation, assignment }) => {
                 (group, *generation, false, assignment.iter().map(|(member, _)| member).collect())
+            }
+            EventData::Node(Observation::GroupTombstonesAppended { group }) => {
+                self.0.entry(group.clone()).or_default().may_be_deleted = true;
+                return None;
             }
             _ => return None,
         };
@@ -57,8 +63,10 @@ impl GroupRestarts {
             && !members.iter().any(|member| reported.members.contains(*member));
         let members_before = reported.members.len();
         reported.members.extend(members.into_iter().cloned());
+        let may_be_deleted = is_all && std::mem::take(&mut reported.may_be_deleted);
+        let has_new_member = reported.members.len() > members_before;
         let is_loaded =
-            is_all && reported.last_coordinator != Some(host) && reported.members.len() > members_before;
+            may_be_deleted || (is_all && reported.last_coordinator != Some(host) && has_new_member);
         let is_reset = epoch == 0 || ((is_loaded || is_replaced) && epoch <= reported.last_epoch);
         reported.last_coordinator = Some(host);
         reported.last_epoch = epoch;

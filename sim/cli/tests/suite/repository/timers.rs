@@ -9,8 +9,13 @@ use simulator::language::LANGUAGE;
 /// How the name of a config ends if it sets a period.
 const ENDINGS: [&str; 3] = [".interval.ms", ".interval.seconds", ".max.age.ms"];
 /// The endings of the configs that count from an event, and so have no phase.
-const NOT_PERIODIC: [&str; 4] =
-    ["max.poll.interval.ms", ".assignment.interval.ms", "probing.rebalance.interval.ms", "purge.interval.ms"];
+const NOT_PERIODIC: [&str; 5] = [
+    "log.flush.interval.ms",
+    "max.poll.interval.ms",
+    ".assignment.interval.ms",
+    "probing.rebalance.interval.ms",
+    "purge.interval.ms",
+];
 
 #[test]
 fn every_config_of_a_period_has_a_periodic_timer() {

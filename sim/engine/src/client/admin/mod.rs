@@ -9,7 +9,7 @@
 //! | `voters.rs` | the lookup of a controller's directory id |
 //! | `operator.rs` | [`Operator`]: executes tasks one at a time until each succeeds or is rejected |
 
-use plan::config::{AdminConfig, Backoff};
+use plan::config::AdminConfig;
 
 use crate::client::cluster::ClusterSettings;
 use crate::client::network::NetworkSettings;
@@ -34,7 +34,8 @@ fn cluster_settings(config: &AdminConfig, name: &str) -> ClusterSettings {
         network: NetworkSettings {
             client_id: name.to_string(),
             request_timeout: config.request_timeout,
-            reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
+            reconnect: config.reconnect(),
+            setup_timeouts: (config.setup_timeout, config.setup_timeout_max),
             max_in_flight: 1,
             is_librdkafka: false,
         },

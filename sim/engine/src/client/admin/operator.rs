@@ -265,7 +265,11 @@ impl Operator {
         let progress = match (&result, &mut work.group_call) {
             (Ok(response), Some(call)) => call.handle_response(response, work.is_retry),
             (Ok(response), None) => step.handle_response(response, work.is_retry),
-            (Err(_), _) => StepOutcome::Retry,
+            (Err(_), _) => {
+                out.history
+                    .push(HistoryEvent::AttemptAbandoned { fault: work.task.fault.clone(), n: work.task.n });
+                StepOutcome::Retry
+            }
         };
         if matches!(step, AdminStep::CreateTopic { awaits_deletion: true, .. })
             && matches!(progress, StepOutcome::Rejected(ErrorCode::TopicAlreadyExists, _))

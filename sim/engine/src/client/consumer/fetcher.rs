@@ -306,7 +306,7 @@ impl Consumer {
         let positions_to_request = numbers.iter().filter_map(|number| {
             let position = self.positions.get(number).filter(|position| is_in_stage(position.stage))?;
             let leader = self.cluster.metadata().leader(&self.topic_partition(*number))?;
-            Some(RequestedPosition { partition: *number, offset: position.fetch_position().0, leader })
+            Some(RequestedPosition { partition: *number, offset: position.fetch_offset(), leader })
         });
         positions_to_request.collect()
     }
@@ -425,7 +425,8 @@ impl ClusterSettings {
             network: NetworkSettings {
                 client_id: config.client_id_of(name),
                 request_timeout: config.response_timeout(),
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
+                reconnect: config.reconnect(),
+                setup_timeouts: (config.setup_timeout, config.setup_timeout_max),
                 max_in_flight: MAX_IN_FLIGHT,
                 is_librdkafka: config.socket_timeout.is_some(),
             },

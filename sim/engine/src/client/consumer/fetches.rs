@@ -1,7 +1,7 @@
 //! A consumer's Fetch requests: one fetch session per node (KIP-227).
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{NO_EPOCH, NodeId, Offset, TopicId};
+use broker::ids::{NodeId, Offset, TopicId};
 use broker::time::Instant;
 use broker::wire::StrBytes;
 use broker::wire::messages::FetchRequest;
@@ -141,17 +141,13 @@ impl Consumer {
     }
 
     fn entry(&self, number: i32, node: NodeId) -> Option<(TopicId, RequestedPosition, FetchPartition)> {
-        let position = self.positions.get(&number).filter(|position| position.fetched_from == Some(node))?;
+        self.positions.get(&number).filter(|position| position.fetched_from == Some(node))?;
         let topic_id = self.topic_id()?;
         let fetch_position = *self.positions_to_request(&[number], |stage| stage == Stage::Fetch).first()?;
-        // A follower may lack records already read from the leader; its shorter log is not a divergence.
-        let last_fetched_epoch =
-            if position.preferred.is_some() { NO_EPOCH } else { position.fetch_position().1 };
         let partition = FetchPartition::default()
             .with_partition(number)
             .with_current_leader_epoch(fetch_position.leader.1)
             .with_fetch_offset(fetch_position.offset)
-            .with_last_fetched_epoch(last_fetched_epoch)
             .with_partition_max_bytes(self.config.max_partition_fetch_bytes as i32);
         Some((topic_id, fetch_position, partition))
     }

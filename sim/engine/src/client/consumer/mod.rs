@@ -12,9 +12,6 @@
 //! | `prefetch.rs` | librdkafka's queue of fetched records |
 //! | `reader.rs` | decodes record batches into delivered records |
 //!
-//! Differs from Kafka: a consumer sends `last_fetched_epoch`, so that a leader can report a divergence
-//! immediately. The Java client does not.
-//!
 //! Differs from Kafka: fetched records are delivered on arrival unless the application polls for them, as it
 //! does in groups.
 

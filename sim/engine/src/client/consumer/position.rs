@@ -96,11 +96,12 @@ impl Position {
 
     /// Handles the partition's current leader. A position reached under a different leader must be validated
     /// if its epoch is known (`maybeValidatePositionForCurrentLeader`). The node is compared too, because a
-    /// re-created topic reuses the epochs of the old one.
+    /// re-created topic reuses the epochs of the old one. The preferred read replica is forgotten.
     pub(super) fn on_leader(&mut self, leader: Leader) {
         if self.leader == Some(leader) {
             return;
         }
+        self.preferred = None;
         match self.stage {
             Stage::Fetch if self.offset_epoch != NO_EPOCH => self.transition_to(Stage::Validate),
             Stage::Fetch => self.leader = Some(leader),

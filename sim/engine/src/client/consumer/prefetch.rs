@@ -6,7 +6,7 @@
 //! queue. A leader change discards the partition's queue, and `auto.offset.reset` applies only when the queue
 //! is empty.
 
-use broker::ids::{LeaderEpoch, Offset};
+use broker::ids::Offset;
 use broker::log::batches;
 use bytes::Bytes;
 
@@ -18,16 +18,14 @@ use super::position::Position;
 pub(super) struct QueueMark {
     /// The offset after the last complete batch.
     pub offset: Offset,
-    /// The leader epoch of that batch.
-    pub epoch: LeaderEpoch,
     /// The size of this fetch and of all that were queued before it since the queue was empty, in bytes.
     total_bytes: usize,
 }
 
 impl Position {
-    /// Returns the offset at which the next fetch begins, and the leader epoch of the record before it.
-    pub(super) fn fetch_position(&self) -> (Offset, LeaderEpoch) {
-        self.queue_end().map_or((self.offset, self.offset_epoch), |end| (end.offset, end.epoch))
+    /// Returns the offset at which the next fetch begins.
+    pub(super) fn fetch_offset(&self) -> Offset {
+        self.queue_end().map_or(self.offset, |end| end.offset)
     }
 
     fn queue_end(&self) -> Option<QueueMark> {
@@ -38,8 +36,8 @@ impl Position {
     pub(super) fn queue_end_with(&self, records: &Bytes) -> Option<QueueMark> {
         let last = batches(records.clone()).map_while(Result::ok).last()?.header;
         let total_bytes = self.queue_end().map_or(0, |end| end.total_bytes) + records.len();
-        let end = QueueMark { offset: last.next_offset(), epoch: last.leader_epoch, total_bytes };
-        Some(end).filter(|end| end.offset > self.fetch_position().0)
+        let end = QueueMark { offset: last.next_offset(), total_bytes };
+        Some(end).filter(|end| end.offset > self.fetch_offset())
     }
 
     /// Returns the number of offsets and of bytes in the queue; `None` if nothing can be added to it.

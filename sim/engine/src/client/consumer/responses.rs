@@ -235,7 +235,7 @@ impl Consumer {
     fn is_current(&self, requested: &RequestedPosition) -> bool {
         self.positions.get(&requested.partition).is_some_and(|position| {
             position.stage == Stage::Fetch
-                && position.fetch_position().0 == requested.offset
+                && position.fetch_offset() == requested.offset
                 && position.leader == Some(requested.leader)
         })
     }
@@ -261,14 +261,6 @@ impl Consumer {
     }
 
     fn on_data(&mut self, asked: &RequestedPosition, data: &PartitionData, now: Instant, out: &mut Outputs) {
-        if data.diverging_epoch.end_offset >= 0 {
-            return self.handle_truncation(
-                asked,
-                data.diverging_epoch.epoch,
-                data.diverging_epoch.end_offset,
-                out,
-            );
-        }
         let preferred = NodeId(data.preferred_read_replica.0);
         let until = now + self.config.fixed_replica_lease().unwrap_or(self.config.metadata_max_age);
         let partition = self.topic_partition(asked.partition);
@@ -321,12 +313,6 @@ impl Consumer {
         end: Offset,
         out: &mut Outputs,
     ) {
-        if let Some(position) =
-            self.positions.get_mut(&asked.partition).filter(|position| !position.fetched.is_empty())
-        {
-            // Only prefetched records may have been truncated. The next fetch tells.
-            return position.fetched.clear();
-        }
         if self.defects.has(Defect::ResetOnTruncation) {
             return self.reset(asked.partition);
         }

@@ -4,7 +4,7 @@ use broker::ids::NodeId;
 use broker::log::BatchBuilder;
 use broker::wire::messages::fetch_request::FetchPartition;
 use broker::wire::messages::fetch_response::{
-    EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
+    FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use broker::wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use broker::wire::messages::offset_for_leader_epoch_response::{
@@ -147,7 +147,7 @@ fn records_are_delivered_once_and_the_next_fetch_follows_at_once() {
     assert_eq!(sizes, [2, 2, 1]);
     assert!(caught_up(&cluster).is_empty());
     let received = cluster.next();
-    assert_eq!((fetch(&received).fetch_offset, fetch(&received).last_fetched_epoch), (5, 1));
+    assert_eq!((fetch(&received).fetch_offset, fetch(&received).last_fetched_epoch), (5, -1));
     deliver(&mut cluster, &received, records(5, 7, 1), 7);
     let received = cluster.next();
     deliver(&mut cluster, &received, Bytes::new(), 7);
@@ -271,7 +271,7 @@ fn a_truncation_below_the_position_is_detected() {
     epoch_end(&mut cluster, &received, 1, 3);
     assert_eq!(positioned(&cluster)[1..], [(3, PositionReason::TruncationDetected)]);
     let received = cluster.next();
-    assert_eq!((fetch(&received).fetch_offset, fetch(&received).last_fetched_epoch), (3, 1));
+    assert_eq!((fetch(&received).fetch_offset, fetch(&received).last_fetched_epoch), (3, -1));
     deliver(&mut cluster, &received, records(3, 4, 2), 4);
     assert_eq!(polled(&cluster).last(), Some(&(3, 30)), "offset 3 is read again, from the new history");
 }
@@ -295,17 +295,6 @@ fn an_unknown_leader_epoch_refreshes_metadata_and_switches_leader() {
     cluster.respond(&received, OffsetForLeaderEpochResponse::default().with_topics(vec![response]));
     cluster.advance_ms(2_000);
     assert_eq!(cluster.next().broker, 3);
-}
-
-#[test]
-fn a_diverging_epoch_in_a_fetch_response_moves_the_position() {
-    let mut cluster = reading(&[]);
-    let received = cluster.next();
-    deliver(&mut cluster, &received, records(0, 5, 1), 5);
-    let received = cluster.next();
-    let diverging = EpochEndOffset::default().with_epoch(1).with_end_offset(2);
-    respond(&mut cluster, &received, PartitionData::default().with_diverging_epoch(diverging));
-    assert_eq!(positioned(&cluster)[1..], [(2, PositionReason::TruncationDetected)]);
 }
 
 #[test]
@@ -350,7 +339,6 @@ fn at_replica(configs: &[(&str, &str)]) -> (Fake, ReceivedRequest) {
 #[test]
 fn kip_392_reads_from_the_preferred_replica() {
     let (mut cluster, received) = at_replica(&[]);
-    assert_eq!(fetch(&received).last_fetched_epoch, -1, "a follower that lags has not diverged");
     deliver(&mut cluster, &received, records(2, 4, 1), 4);
     assert_eq!(polled(&cluster).len(), 4);
     assert_eq!(cluster.next().broker, 2);
@@ -500,22 +488,6 @@ fn kip_227_a_lost_session_causes_an_immediate_full_fetch() {
         cluster.respond(&received, FetchResponse::default().with_error_code(error.code()));
         assert_eq!(session(&cluster.next()), (id, 0, Some(0)));
     }
-}
-
-#[test]
-fn kip_227_a_position_that_moves_back_to_the_known_end_is_at_the_end() {
-    let mut cluster = reading(&[]);
-    let received = cluster.next();
-    let data = PartitionData::default().with_records(Some(records(0, 5, 1))).with_high_watermark(3);
-    in_session(&mut cluster, &received, Some(data));
-    let received = cluster.next();
-    let diverging = EpochEndOffset::default().with_epoch(1).with_end_offset(3);
-    let data = PartitionData::default().with_diverging_epoch(diverging).with_high_watermark(3);
-    in_session(&mut cluster, &received, Some(data));
-    let received = cluster.next();
-    assert_eq!(session(&received), (9, 2, Some(3)));
-    in_session(&mut cluster, &received, None);
-    assert_eq!(caught_up(&cluster), [5, 3], "the response may omit an unchanged end offset");
 }
 
 #[test]

@@ -113,6 +113,8 @@ impl GroupConsumer {
         // A classic group's offsets expire only after its last member has left, however old they are
         // (KIP-211).
         let renews_offsets = member.may_outlive_offsets && config.protocol != GroupProtocol::Classic;
+        let mut coordinator = Coordinator::new(&member, &config, bootstrap, seed);
+        coordinator.disconnects = member.library.is_java() && config.protocol == GroupProtocol::Classic;
         GroupConsumer {
             renews_offsets,
             metadata: GroupMetadata {
@@ -123,7 +125,7 @@ impl GroupConsumer {
             },
             group: member.group.clone(),
             readers: Readers::new(&member.topics, reader),
-            coordinator: Coordinator::new(&member, &config, bootstrap, seed),
+            coordinator,
             membership: Membership::new(member, config.clone(), seed),
             config,
             offsets: Offsets::default(),

@@ -57,6 +57,8 @@ pub(in crate::client) struct Coordinator {
     group: Arc<str>,
     topics: Vec<Arc<str>>,
     node: Option<NodeId>,
+    /// Whether the member closes the connection to a coordinator that it gives up, as Java's classic consumer does.
+    pub disconnects: bool,
     is_finding: bool,
     /// Number of successful discoveries; a new coordinator may have different group state.
     discovery_count: u64,
@@ -85,6 +87,7 @@ impl Coordinator {
             group: member.group.clone(),
             topics: member.topics.clone(),
             node: None,
+            disconnects: false,
             is_finding: false,
             discovery_count: 0,
             last_response_at: Instant::ZERO,
@@ -140,7 +143,7 @@ impl Coordinator {
             let is_silent = response_timeout
                 .is_some_and(|response_timeout| now - self.last_response_at >= response_timeout);
             if is_silent || self.cluster.is_unavailable(node, now) {
-                self.node = None;
+                self.give_up(now);
                 self.last_response_at = now;
             }
         }
@@ -148,6 +151,13 @@ impl Coordinator {
             self.find(now, out);
         }
         self.cluster.refresh(now, out);
+    }
+
+    /// Forgets the coordinator (`AbstractCoordinator.markCoordinatorUnknown`).
+    fn give_up(&mut self, now: Instant) {
+        if let Some(node) = self.node.take().filter(|_| self.disconnects) {
+            self.cluster.close(node, now);
+        }
     }
 
     fn find(&mut self, now: Instant, out: &mut Outputs) {
@@ -201,7 +211,7 @@ impl Coordinator {
     /// Handles a retriable error: backs off, and with `rediscovers` forgets the coordinator.
     pub fn on_retriable_error(&mut self, rediscovers: bool, now: Instant) {
         if rediscovers {
-            self.node = None;
+            self.give_up(now);
         }
         self.back_off(now);
     }

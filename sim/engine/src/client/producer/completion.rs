@@ -308,7 +308,7 @@ impl Producer {
     /// Fails every batch that is older than `delivery.timeout.ms`, including those in flight (KIP-91). librdkafka
     /// queues single records, and fails each by its own age (`rd_kafka_msgq_age_scan`).
     ///
-    /// Differs from Kafka: the records of a librdkafka producer time out up to a second early, instead of up to
+    /// Differs from Kafka (affects results): the records of a librdkafka producer time out up to a second early, instead of up to
     /// a second late.
     pub(super) fn expire(&mut self, now: Instant, out: &mut Outputs) {
         let is_by_record = self.library.is_librdkafka();

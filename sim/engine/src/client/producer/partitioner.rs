@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
 use plan::config::{KeyHash, ProducerConfig, murmur2};
 use plan::seed::ChaCha8Rng;
@@ -19,6 +20,37 @@ struct Sticky {
     partition: i32,
     bytes: usize,
     since: Instant,
+}
+
+/// How long each leader has not taken the records that were ready for it (`RecordAccumulator.NodeLatencyStats`).
+#[derive(Debug)]
+pub(super) struct Availability {
+    /// `partitioner.availability.timeout.ms`, where zero means no limit.
+    timeout: Duration,
+    /// When each leader last took records, and when records were last ready for it.
+    times: VecMap<NodeId, (Instant, Instant)>,
+}
+
+impl Availability {
+    pub(super) fn new(timeout: Duration) -> Self {
+        Availability { timeout, times: VecMap::new() }
+    }
+
+    /// Notes that records are ready for a leader, and whether it takes them.
+    pub(super) fn note(&mut self, leader: NodeId, takes_them: bool, now: Instant) {
+        if !self.timeout.is_zero() {
+            let (drained_at, ready_at) = self.times.get_or_insert_with(&leader, || (now, now));
+            *ready_at = now;
+            if takes_them {
+                *drained_at = now;
+            }
+        }
+    }
+
+    /// Returns whether a leader has taken no records for longer than the timeout.
+    pub(super) fn is_overdue(&self, leader: NodeId) -> bool {
+        self.times.get(&leader).is_some_and(|(drained_at, ready_at)| *ready_at - *drained_at > self.timeout)
+    }
 }
 
 /// Chooses partitions for one producer.
@@ -49,14 +81,14 @@ impl Partitioner {
     }
 
     /// Returns the partition for a record; `None` if the topic has no partitions. `queued` returns the number of a
-    /// partition's unsent batches, or 0 if they do not matter.
+    /// partition's unsent batches, 0 if they do not matter, or `None` if the partition is to be avoided.
     pub(super) fn choose(
         &mut self,
         name: &Arc<str>,
         topic: &TopicMetadata,
         key: Option<&[u8]>,
         now: Instant,
-        queued: impl Fn(i32) -> usize,
+        queued: impl Fn(i32) -> Option<usize>,
     ) -> Option<i32> {
         if topic.partitions.is_empty() {
             return None;
@@ -97,26 +129,26 @@ impl Partitioner {
 
     /// Draws a partition with a weight that falls by one for each queued batch, down to 1 for the longest queue
     /// (`BuiltInPartitioner.updatePartitionLoadStats`).
-    fn random_partition(&mut self, topic: &TopicMetadata, queued: impl Fn(i32) -> usize) -> i32 {
-        let available: Vec<i32> =
-            topic.partitions.iter().filter(|(_, p)| p.leader.is_some()).map(|(n, _)| *n).collect();
-        let all = || topic.partitions.keys().copied().collect();
-        let candidates: Vec<i32> = if available.is_empty() { all() } else { available };
-        let longest = candidates.iter().map(|partition| queued(*partition)).max().unwrap_or(0);
+    fn random_partition(&mut self, topic: &TopicMetadata, queued: impl Fn(i32) -> Option<usize>) -> i32 {
+        let led = topic.partitions.iter().filter(|(_, p)| p.leader.is_some());
+        let available: Vec<(i32, usize)> = led.filter_map(|(n, _)| Some((*n, queued(*n)?))).collect();
+        let all = || topic.partitions.keys().map(|n| (*n, queued(*n).unwrap_or(0))).collect();
+        let candidates: Vec<(i32, usize)> = if available.is_empty() { all() } else { available };
+        let longest = candidates.iter().map(|(_, length)| *length).max().unwrap_or(0);
         let mut total = 0;
         let mut limits = Vec::with_capacity(candidates.len());
-        for partition in &candidates {
-            total += longest + 1 - queued(*partition);
+        for (_, length) in &candidates {
+            total += longest + 1 - length;
             limits.push(total);
         }
         let draw = self.rng.gen_range(0..total);
-        candidates[limits.partition_point(|limit| *limit <= draw)]
+        candidates[limits.partition_point(|limit| *limit <= draw)].0
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use broker::ids::{NodeId, TopicId};
+    use broker::ids::TopicId;
     use plan::seed::Seed;
 
     use super::*;
@@ -151,7 +183,7 @@ mod tests {
         );
         let mut chosen = Vec::new();
         for _ in 0..400 {
-            let partition = partitioner.choose(&name, &topic(4), None, Instant::ZERO, |_| 0).unwrap();
+            let partition = partitioner.choose(&name, &topic(4), None, Instant::ZERO, |_| Some(0)).unwrap();
             chosen.push(partition);
             partitioner.appended(&name, 50, true);
         }
@@ -169,7 +201,7 @@ mod tests {
             let mut partitioner = Partitioner::new(&config, Seed(3).stream("test"));
             let mut choose = |key: Option<&[u8]>, n: u64| {
                 partitioner
-                    .choose(&Arc::from("t"), &topic(12), key, Instant(n * 10_000), |_| 0)
+                    .choose(&Arc::from("t"), &topic(12), key, Instant(n * 10_000), |_| Some(0))
                     .unwrap()
                     .to_string()
             };

@@ -19,7 +19,7 @@ use scenarios::model::{ClientLibrary, RetryUnit};
 use super::accumulator::Accumulator;
 use super::batch::{BatchId, NewRecord};
 use super::missing_topic::MissingTopic;
-use super::partitioner::Partitioner;
+use super::partitioner::{Availability, Partitioner};
 use super::sequences::Sequences;
 use super::transaction::{TransactionManager, TransactionStage, TransactionTag};
 use crate::client::cluster::{ClusterClient, ClusterSettings};
@@ -104,6 +104,7 @@ pub struct Producer {
     pub(super) rng: ChaCha8Rng,
     pub(super) missing_topic: MissingTopic,
     partitioner: Partitioner,
+    availability: Availability,
     requests: usize,
     /// When a request with `acks=0` was last written to each node, until the producer notices that the connection is closed.
     written_at: VecMap<NodeId, Instant>,
@@ -121,11 +122,13 @@ impl Producer {
     /// default `client.id`.
     pub fn new(config: ProducerConfig, name: &str, bootstrap: &[Address], seed: u64, now: Instant) -> Self {
         let retry = config.retry();
+        let availability = Availability::new(config.availability_timeout);
         let settings = ClusterSettings {
             network: NetworkSettings {
                 client_id: config.client_id_of(name),
                 request_timeout: config.response_timeout(),
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
+                reconnect: config.reconnect(),
+                setup_timeouts: (config.setup_timeout, config.setup_timeout_max),
                 max_in_flight: config.max_in_flight_requests_per_connection as usize,
                 is_librdkafka: !config.is_java(),
             },
@@ -150,6 +153,7 @@ impl Producer {
             rng: Seed(seed).stream("producer/retry"),
             partitioner: Partitioner::new(&config, Seed(seed).stream("producer/partitioner")),
             missing_topic: MissingTopic::default(),
+            availability,
             requests: 0,
             written_at: VecMap::new(),
             seen_metadata: 0,
@@ -263,11 +267,13 @@ impl Producer {
         let is_keyed = key.is_some() && self.config.key_hash().is_some();
         let is_adaptive = self.config.is_adaptive && self.library.is_java();
         let queued = |number| {
-            if is_adaptive {
-                self.accumulator.queue_len(&TopicPartition::new(topic.clone(), number))
-            } else {
-                0
+            if !is_adaptive {
+                return Some(0);
             }
+            let length = self.accumulator.queue_len(&TopicPartition::new(topic.clone(), number));
+            let leader = cached.partitions.get(&number).and_then(|partition| partition.leader);
+            let is_avoided = length > 0 && leader.is_some_and(|leader| self.availability.is_overdue(leader));
+            (!is_avoided).then_some(length)
         };
         let number = number
             .or_else(|| {
@@ -478,7 +484,9 @@ impl Producer {
             }
         }
         for (node, mut partitions) in by_leader {
-            if !self.is_closed_unnoticed(node, now) && !self.cluster.ready(node, now, out) {
+            let is_ready = self.is_closed_unnoticed(node, now) || self.cluster.ready(node, now, out);
+            self.availability.note(node, is_ready, now);
+            if !is_ready {
                 if self.cluster.is_unavailable(node, now) {
                     for partition in &partitions {
                         is_anything_sent |= self.fail_attempt(partition, now, out);

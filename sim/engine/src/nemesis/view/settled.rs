@@ -103,7 +103,16 @@ impl ClusterView {
     /// Returns whether a partition's leader has committed all that it and the other members of the ISR hold.
     fn is_committed(&self, partition: &TopicPartition) -> bool {
         let Some(leader) = self.leader_replica(partition) else { return false };
-        leader.log_end == leader.high_watermark && !self.has_pending_truncation(partition, leader.log_end)
+        leader.log_end == leader.high_watermark
+            && !self.has_pending_truncation(partition, leader.log_end)
+            && !self.has_short_member(partition, leader.log_end)
+    }
+
+    /// Returns whether a running ISR member's log ends below `end`, as it can after a power loss.
+    fn has_short_member(&self, partition: &TopicPartition, end: Offset) -> bool {
+        let isr = self.partition(partition).into_iter().flat_map(|state| &state.isr);
+        let mut running = isr.filter_map(|node| self.host_of(*node)).filter(|host| self.is_in_service(*host));
+        running.any(|host| self.log_end(partition, Some(host)).is_some_and(|own| own < end))
     }
 
     /// Returns whether an ISR member's log extends beyond the leader's log `end`, so that it must still

@@ -17,6 +17,9 @@ use scenarios::model::DiskMode;
 /// undetectable.
 const CHECKED_FROM: usize = 21;
 
+/// The bytes at the start of a value by which the checks recognise a record.
+const ID_BYTES: usize = size_of::<u64>();
+
 /// The location of a batch on disk.
 struct BatchLocation {
     log: LogId,
@@ -48,6 +51,23 @@ impl BatchLocation {
         }
         Some(self.position + from..self.position + self.batch.bytes.len())
     }
+
+    /// Returns the position in the batch of a random byte that only an application reads: one of a value after the
+    /// record's id, or else the unused attributes of the first record.
+    ///
+    /// Limit (simulation): outside the active segment, bit rot leaves the length, offset and id of a record intact, and
+    /// the other disk faults make all records of a batch unreadable.
+    fn byte_of_data(&self, rng: &mut ChaCha8Rng) -> usize {
+        let bytes = &self.batch.bytes[..];
+        let data =
+            self.batch.records().runs().flatten().filter_map(|(record, _)| record.value?.get(ID_BYTES..));
+        let data: Vec<&[u8]> = data.filter(|data| !data.is_empty()).collect();
+        let chosen = data.choose(rng).and_then(|data| bytes.element_offset(data.choose(rng)?));
+        // The attributes follow the record's length, whose last byte has no continuation bit.
+        chosen.unwrap_or_else(|| {
+            HEADER_BYTES + bytes[HEADER_BYTES..].iter().take_while(|byte| **byte >= 0x80).count() + 1
+        })
+    }
 }
 
 /// Corrupts a random batch of a random partition; returns `None` if there is none.
@@ -66,7 +86,12 @@ pub(super) fn damage(
     let other = batch_locations.choose(rng)?;
     let mut file = BytesMut::from(disk.files().find(|(path, _)| *path == place.path)?.1);
     let bytes = &mut file[place.corruptible()?];
-    let at = rng.gen_range(0..=bytes.iter().rposition(|byte| *byte != 0)?);
+    let last_written = bytes.iter().rposition(|byte| *byte != 0)?;
+    let at = match mode {
+        _ if place.is_in_open_segment => rng.gen_range(0..=last_written),
+        DiskMode::Torn | DiskMode::Misdirected => 0,
+        _ => place.byte_of_data(rng) - HEADER_BYTES,
+    };
     match mode {
         DiskMode::Torn => bytes[at..].fill(0),
         DiskMode::Misdirected => {
