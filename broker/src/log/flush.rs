@@ -145,7 +145,7 @@ impl PartitionLog {
     /// Starts a flush for the flush scheduler if `flush.ms` has passed since its last one (`LogManager.flushDirtyLogs`).
     /// Appends do not wait for it.
     ///
-    /// Differs from Kafka: `flush.ms` counts from the scheduler's first run after a write, and from its own flushes. In
+    /// Differs from Kafka (affects results): `flush.ms` counts from the scheduler's first run after a write, and from its own flushes. In
     /// Kafka it counts from the opening of the log and from any flush, so the flushes have another phase.
     pub fn flush_if_due(&mut self, now: Instant, disk: &mut dyn Disk) {
         if self.is_dirty() && now - *self.sync.scheduled_at.get_or_insert(now) >= self.settings.flush_interval

@@ -13,7 +13,7 @@
 //!
 //! One attempt takes at most that time, and at most `controller.socket.timeout.ms`.
 //!
-//! Differs from Kafka: a broker in ZooKeeper mode creates topics through its forwarding channel, and not in ZooKeeper.
+//! Differs from Kafka (affects results): a broker in ZooKeeper mode creates topics through its forwarding channel, and not in ZooKeeper.
 //! That channel therefore follows a new controller at once, also for AllocateProducerIds.
 
 use std::collections::VecDeque;
