@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker::ids::{LogId, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, LogId, Offset, TopicPartition};
 use broker::io::{Address, Listener};
 use broker::log::readable_batches;
 use broker::wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -72,6 +72,15 @@ fn list_offsets(
     offsets
 }
 
+/// Returns the offsets of each of `hosts` hosts in a partition with this high watermark. Every member of the ISR has
+/// the records below it, and the settle phase would wait for one that seemed to lack them.
+fn replicas_at(end: Offset, hosts: usize, leader: HostId, leads: Option<LeaderEpoch>) -> Vec<ReplicaOffsets> {
+    let mut replicas =
+        vec![ReplicaOffsets { high_watermark: end, log_end: end, ..Default::default() }; hosts];
+    replicas[leader.0 as usize].leads = leads;
+    replicas
+}
+
 /// A connection to each broker.
 pub(super) struct LogReader {
     brokers: BTreeMap<HostId, ClusterClient>,
@@ -92,10 +101,7 @@ impl LogReader {
                 state.partitions.keys().filter(|partition| running_leader(state, partition) == Some(*host));
             for (partition, end) in list_offsets(broker, &led.cloned().collect::<Vec<_>>(), LATEST) {
                 let leads = state.partition(&partition).map(|partition| partition.leader_epoch);
-                let mut replicas = vec![ReplicaOffsets::default(); self.hosts];
-                replicas[host.0 as usize] =
-                    ReplicaOffsets { high_watermark: end, log_end: end, leads, ..Default::default() };
-                state.replicas.insert(partition, replicas);
+                state.replicas.insert(partition, replicas_at(end, self.hosts, *host, leads));
             }
         }
     }
@@ -121,5 +127,17 @@ impl LogReader {
                 return Some(records);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn followers_have_the_committed_records_and_do_not_lead() {
+        let replicas = replicas_at(7, 3, HostId(1), Some(2));
+        let seen: Vec<_> = replicas.iter().map(|replica| (replica.log_end, replica.leads)).collect();
+        assert_eq!(seen, [(7, None), (7, Some(2)), (7, None)]);
     }
 }
