@@ -357,7 +357,7 @@ settings! {
         cleaner_backoff: Duration = ms("log.cleaner.backoff.ms", "15000", "ms", LONG),
         /// Maximum bytes per second that the log cleaner reads and writes.
         cleaner_bytes_per_second: u64 = byte_rate("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", "none", ConfigKind::Decimal),
-        /// Maximum delay from startup to the first retention check.
+        /// Delay from a restart to the first retention check.
         initial_task_delay: Duration = ms("log.initial.task.delay.ms", "30000", "ms", LONG),
         /// How often the broker checks for expired producer ids.
         producer_id_expiration_check: Duration = ms("producer.id.expiration.check.interval.ms", "600000", "ms", POSITIVE),
@@ -471,6 +471,8 @@ settings! {
         add_partitions_retry_backoff: Duration = ms("add.partitions.to.txn.retry.backoff.ms", "20", "ms", POSITIVE),
         /// How long a leader retries that before it returns CONCURRENT_TRANSACTIONS to the producer.
         add_partitions_retry_max: Duration = ms("add.partitions.to.txn.retry.backoff.max.ms", "100", "ms", INT),
+        /// Whether a leader asks the coordinator before a write opens a transaction, unless `transaction.version` is 2.
+        verifies_transactions: bool = flag("transaction.partition.verification.enable", "true", "none", ConfigKind::Bool),
         /// How often timed-out transactions are aborted.
         transaction_abort_interval: Duration = ms("transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000", "ms", POSITIVE),
         /// How long an unused transactional id is kept.

@@ -328,6 +328,32 @@ pub enum ReleasedDefect {
     FirstBatchOvertaken,
     /// A partition without a leader gets no transaction marker (KAFKA-20734).
     MarkerSkipped,
+    /// A state that Kafka does not leave by itself.
+    Hang(Hang),
+}
+
+/// A state that Kafka 4.4.0 does not leave by itself, although all nodes and clients run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Hang {
+    /// A follower whose log ends inside the leader's first batch stops fetching
+    /// (`Partition.appendRecordsToFollowerOrFutureReplica`).
+    FollowerInsideBatch,
+    /// A reassignment that replaces another one both adds and removes a replica
+    /// (`ReplicationControlManager.changePartitionReassignment`).
+    ReplacedReassignment,
+    /// Only a voter has the record of its own removal, so it is no candidate and votes for nobody (`QuorumState.isVoter`).
+    RemovedVoter,
+    /// A new coordinator loads a downgraded group as stable, without its rebalance (`ClassicGroup.fromConsumerGroup`).
+    DowngradedGroup,
+    /// A member of a streams group has missed the one response with its tasks
+    /// (`GroupMetadataManager.streamsGroupHeartbeat`).
+    TasksSentOnce,
+}
+
+impl From<Hang> for ReleasedDefect {
+    fn from(hang: Hang) -> Self {
+        ReleasedDefect::Hang(hang)
+    }
 }
 
 impl From<TieringDefect> for ReleasedDefect {

@@ -582,6 +582,13 @@ pub enum Observation {
         partition: TopicPartition,
         is_commit: bool,
     },
+    /// A follower stops fetching until the next leader epoch, because its log ends inside the leader's first batch.
+    FollowerStopped { log: LogId },
+    /// The conversion of a consumer group to a classic group is committed, and the group has to rebalance.
+    GroupDowngraded { group: Arc<str> },
+    /// A member of a streams group has reported its tasks, or is sent its assignment. `is_unaware`: it has other
+    /// tasks than its assignment, which the response lacks.
+    TasksExchanged { group: Arc<str>, member: Arc<str>, is_unaware: bool },
     /// A broker compared a Produce request or a Fetch response of this size with a client's quota, and
     /// throttles the client for this time, which may be zero. Reported only while quotas are set.
     QuotaChecked { client_id: String, quota: &'static str, bytes: u64, throttle_time: Duration },

@@ -10,6 +10,7 @@ use super::elections::{Election, PartitionChangeBuilder, effective_topic_config}
 use super::topic_rules::check_replicas;
 use super::{ControllerContext, ControllerResult, elr};
 use crate::collections::VecSet;
+use crate::defects::{DefectSet, Hang};
 use crate::ids::NodeId;
 use crate::metadata::{
     LeaderRecoveryState, MetadataImage, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
@@ -62,14 +63,13 @@ impl Assignment {
     /// Returns the intermediate assignment of a reassignment to `target`: the target replicas, then those
     /// being removed. The replicas that an earlier reassignment is adding count as present, and its lists are
     /// replaced only by lists that are not empty (`ReplicationControlManager.changePartitionReassignment`).
-    ///
-    /// Differs from Kafka (affects results): a reassignment that replaces another one, adds no replica and removes one that
-    /// the other is adding completes. In Kafka it stays until it is cancelled.
-    fn reassigning_to(target: &[NodeId], partition: &PartitionRegistration) -> Self {
+    /// A replica can therefore be both added and removed, and then the reassignment never completes.
+    fn reassigning_to(target: &[NodeId], partition: &PartitionRegistration, defects: &DefectSet) -> Self {
         let current = &partition.replicas;
         let adding: Vec<NodeId> = target.iter().copied().filter(|n| !current.contains(n)).collect();
         let removing: Vec<NodeId> = current.iter().copied().filter(|n| !target.contains(n)).collect();
-        let still_adding = partition.adding.iter().copied().filter(|n| target.contains(n));
+        let is_corrected = defects.corrects(Hang::ReplacedReassignment);
+        let still_adding = partition.adding.iter().copied().filter(|n| !is_corrected || target.contains(n));
         Assignment {
             replicas: target.iter().chain(&removing).copied().collect(),
             adding: if adding.is_empty() { still_adding.collect() } else { adding },
@@ -188,7 +188,7 @@ fn alter_one(
             let target: Vec<NodeId> = target.iter().map(|b| NodeId(b.0)).collect();
             check_replicas(context.image, &target)?;
             check_replication_factor(partition, &target, keep_count)?;
-            change.target_assignment(Assignment::reassigning_to(&target, partition))
+            change.target_assignment(Assignment::reassigning_to(&target, partition, context.defects))
         }
     };
     Ok(change.build(|n| context.image.is_active(n)))
@@ -309,7 +309,9 @@ mod tests {
 
     fn reassign(p: &mut PartitionRegistration, target: &[i32]) -> Option<PartitionChangeRecord> {
         let change = change_of(p);
-        let change = change.target_assignment(Assignment::reassigning_to(&nodes(target), p)).build(|_| true);
+        let change = change
+            .target_assignment(Assignment::reassigning_to(&nodes(target), p, &DefectSet::none()))
+            .build(|_| true);
         if let Some(change) = &change {
             p.merge(change);
         }
@@ -387,8 +389,16 @@ mod tests {
         reassign(&mut p, &[1, 3]);
         reassign(&mut p, &[1, 3, 4]);
         assert_eq!((&p.adding, &p.removing), (&nodes(&[4]), &nodes(&[2])));
-        reassign(&mut p, &[1, 2]);
-        assert_eq!((p.replicas, p.adding, p.removing), (nodes(&[1, 2]), vec![], vec![]));
+    }
+
+    /// Source: Kafka 4.4.0 (`findings/replaced-reassignment-keeps-old-lists.sh`).
+    #[test]
+    fn a_reassignment_back_to_the_original_replicas_never_completes() {
+        let mut p = partition(&[0], &[0], 0);
+        reassign(&mut p, &[1]);
+        reassign(&mut p, &[0]);
+        alter_isr(&mut p, &[0, 1]);
+        assert_eq!((p.replicas, p.adding, p.removing), (nodes(&[0, 1]), nodes(&[1]), nodes(&[1])));
     }
 
     /// Source: Kafka 4.4.0 (`findings/replaced-reassignment-keeps-old-lists.sh`).

@@ -26,7 +26,8 @@ use super::context::CoordinatorContext;
 use super::groups::{Groups, LoadedGroup};
 use super::members::Members;
 use super::record::GroupRecord;
-use crate::collections::VecSet;
+use crate::collections::{VecMap, VecSet};
+use crate::defects::Hang;
 use crate::metadata::MetadataImage;
 use crate::trace::Observation;
 use crate::wire::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -111,6 +112,7 @@ fn to_classic_group(
     id: &Arc<str>,
     group: &ConsumerGroup,
     removed: &[Arc<str>],
+    groups: &Groups,
     image: &MetadataImage,
 ) -> ClassicGroup {
     let left = group.members.iter().filter(|(id, _)| !removed.contains(id));
@@ -127,7 +129,11 @@ fn to_classic_group(
         converted.assignment = encode_assignment(target, metadata, image);
         Some((id.clone(), converted))
     });
-    ClassicGroup::from_consumer_group(id.clone(), group.epoch.epoch, members.collect())
+    let members: VecMap<Arc<str>, Member> = members.collect();
+    // A group that is stored without a leader rebalances when it is loaded.
+    let first = members.keys().min_by_key(|member| groups.timing.rank(member));
+    let leader = first.filter(|_| !groups.defects.corrects(Hang::DowngradedGroup)).cloned();
+    ClassicGroup::from_consumer_group(id.clone(), group.epoch.epoch, members, leader)
 }
 
 fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item = GroupRecord> {
@@ -236,9 +242,10 @@ pub(super) fn downgrade(
             group.members.len().saturating_sub(removed.len()) <= groups.config.group_max_size as usize
         });
     let Some(group) = group else { return Ok(false) };
-    let classic = to_classic_group(id, group, removed, context.image);
+    let classic = to_classic_group(id, group, removed, groups, context.image);
     let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
-    let observation = downgrade_event(id, group, removed);
+    let events =
+        vec![downgrade_event(id, group, removed), Observation::GroupDowngraded { group: id.clone() }];
     let stored = GroupRecord::Group { group: id.clone(), value: Some(classic.to_stored(context.now)) };
     groups.append(
         coordinator_partition,
@@ -249,9 +256,9 @@ pub(super) fn downgrade(
         members.cancel_timeouts(id, member);
     }
     groups.classic.insert(id.clone(), LoadedGroup { partition: coordinator_partition, group: classic });
-    groups.emit_on_commit(coordinator_partition, vec![observation], context);
+    groups.emit_on_commit(coordinator_partition, events, context);
     groups.update_classic(id, context, |group, group_context| {
-        group.activate(group_context);
+        group.rebalance_after_downgrade(group_context);
         Persist::No
     });
     Ok(true)

@@ -6,10 +6,6 @@
 //! Differs from Kafka: if an internal topic of a streams group cannot be created, members are told that it is
 //! missing but not why.
 //!
-//! Differs from Kafka (affects results): a member that reports tasks other than its assignment is sent the
-//! assignment again, as in consumer groups (KAFKA-16367). Kafka sends it once, so an instance can be left
-//! without its tasks.
-//!
 //! Differs from Kafka: a member with `application.server` is told about missing or mismatched topics like any
 //! other. Kafka returns UNKNOWN_SERVER_ERROR.
 //!
@@ -27,9 +23,11 @@ use super::streams::{
     ConfiguredTopology, MemberHeartbeat, StreamsGroup, StreamsMember, StreamsRecord, TransientState,
     check_request,
 };
+use crate::defects::Hang;
 use crate::metadata::{MetadataImage, STREAMS_VERSION};
 use crate::records::InVersion;
 use crate::rpc::ReplyTo;
+use crate::trace::Observation;
 use crate::wire::streams::{
     DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, EndpointPartitions, Status,
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
@@ -157,7 +155,9 @@ fn process_streams_heartbeat(
         }),
     ];
     let is_behind = heartbeat.owned().is_some_and(|owned| owned != now.current.assigned);
-    let sends_assignment = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
+    // Unlike that of a consumer group (KAFKA-16367), the assignment is not repeated for a member that has missed it.
+    let repeats_assignment = is_behind && groups.defects.corrects(Hang::TasksSentOnce);
+    let sends_assignment = request.member_epoch == JOIN_EPOCH || has_other_tasks || repeats_assignment;
     let assignment = sends_assignment.then_some(&now.current.assigned);
     let interval = group_duration_config(id, "streams.heartbeat.interval.ms", image);
     let response = StreamsGroupHeartbeatResponse {
@@ -178,6 +178,11 @@ fn process_streams_heartbeat(
         },
         ..Default::default()
     };
+    if sends_assignment || heartbeat.owned().is_some() {
+        let is_unaware = is_behind && !sends_assignment;
+        let exchange = Observation::TasksExchanged { group: id.clone(), member: member.clone(), is_unaware };
+        groups.emit_on_commit(coordinator_partition, vec![exchange], context);
+    }
     Ok((response, layout.missing))
 }
 

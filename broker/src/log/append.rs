@@ -141,8 +141,7 @@ impl PartitionLog {
             return Err(AppendError::InvalidRecord("transactional batch after a leader change"));
         }
         let accepts_gaps = self.settings.defects.has(Defect::SequenceGapAccepted);
-        let is_strict =
-            header.is_transactional() || self.settings.defects.corrects(ReleasedDefect::FirstBatchOvertaken);
+        let is_strict = self.settings.defects.corrects(ReleasedDefect::FirstBatchOvertaken);
         let check = match self.producers.check(header, is_strict && self.log_start_offset() == 0) {
             Err(AppendError::OutOfOrderSequence { .. }) if accepts_gaps => SequenceCheck::Next,
             check => check?,

@@ -7,7 +7,10 @@
 //! process crash at any point therefore loses nothing, and a power loss loses nothing that was flushed.
 //!
 //! Differs from Kafka: a move between log directories copies files byte for byte, whereas Kafka appends
-//! batches to a log in a `-future` directory. After a restart, the move begins again at the first byte.
+//! batches to a log in a `-future` directory.
+//!
+//! Differs from Kafka (affects results): after a restart, a move between log directories begins again at the first
+//! byte. Kafka continues it, and finishes sooner.
 
 use bytes::Bytes;
 

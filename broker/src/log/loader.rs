@@ -82,7 +82,9 @@ impl PartitionLog {
         let extents = Extents::read(&dir, disk)?;
         let mut loaded = load_segments(&dir, &hints, recorded, extents.as_ref(), disk)?;
         let had_segments = !loaded.segments.is_empty();
-        let remote = recorded.map_or(Ok(None), |recorded| recorded.read_remote(&dir, disk))?;
+        let mut prefix = recorded.map_or(Ok(None), |recorded| recorded.read_prefix(&dir, disk))?;
+        let remote =
+            prefix.take_if(|prefix| recorded.is_some_and(|recorded| prefix.log_start < recorded.offset));
         let remote = if settings.defects.has(Defect::RestartForgetsRemoteLog) { None } else { remote };
         let log_start = recover_log_start(&mut loaded, recorded, remote.is_some(), &dir, disk)?;
         if loaded.segments.is_empty() {
@@ -112,6 +114,10 @@ impl PartitionLog {
             segments: loaded.segments,
             log_start,
             remote,
+            deleted_producers: prefix
+                .filter(|prefix| prefix.log_start == log_start)
+                .map(|prefix| prefix.state.producers)
+                .unwrap_or_default(),
             highest_uploaded: -1,
             start: StartState::default(),
             high_watermark: 0,
@@ -139,6 +145,10 @@ impl PartitionLog {
         log.find_continued_segments();
         log.rebuild_epoch_cache(disk)?;
         log.rebuild_producer_state(disk)?;
+        if is_trusted {
+            // A clean shutdown takes a snapshot at the log end offset.
+            log.producers.keep_last_batches();
+        }
         if !is_durable {
             log.mark_unflushed(recovery_point);
         }
@@ -183,7 +193,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Rebuilds producer and transaction state from the batches. Fails on a disk error.
+    /// Rebuilds producer and transaction state from the batches, with the result of loading Kafka's newest snapshot and
+    /// replaying the batches after it (`UnifiedLog.rebuildProducerState`). Fails on a disk error.
     pub(super) fn rebuild_producer_state(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let LogSnapshot { mut producers, mut transactions, .. } = self.replay(Offset::MAX, disk)?;
         transactions.on_high_watermark_updated(self.high_watermark);

@@ -157,6 +157,9 @@ pub struct PartitionLog {
     pub(super) log_start: Offset,
     /// The part of the log that is only in the object store, if there is one.
     pub(super) remote: Option<Box<RemotePrefix>>,
+    /// The producers whose last batch was below the log start offset when that was last written. A log with a remote
+    /// part has them there.
+    pub(super) deleted_producers: ProducerStates,
     /// The highest offset that this process takes to be uploaded, or -1.
     pub(super) highest_uploaded: Offset,
     pub(super) start: StartState,

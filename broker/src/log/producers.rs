@@ -98,6 +98,23 @@ impl ProducerStates {
         self.by_id.iter().map(|(id, state)| (*id, state))
     }
 
+    /// Forgets all but the last batch of each producer, which is what a snapshot stores
+    /// (`ProducerStateManager.writeSnapshot`).
+    pub(super) fn keep_last_batches(&mut self) {
+        for state in self.by_id.values_mut() {
+            state.batches.drain(..state.batches.len().saturating_sub(1));
+        }
+    }
+
+    /// Returns the snapshot of the producers whose batches all lie below `offset`.
+    pub(super) fn entirely_below(&self, offset: Offset) -> ProducerStates {
+        let below = self.by_id.iter().filter(|(_, state)| (0..offset).contains(&state.last_offset()));
+        let by_id = below.map(|(id, state)| (*id, state.clone())).collect();
+        let mut states = ProducerStates { by_id, has_expired_producers: false };
+        states.keep_last_batches();
+        states
+    }
+
     /// Validates a client's batch before it is appended: first for a duplicate (IDM-1), then the producer
     /// epoch, then the sequence number (IDM-2).
     ///
@@ -105,10 +122,6 @@ impl ProducerStates {
     /// reaches a leader ahead of an earlier one is therefore appended first, and the earlier one can only
     /// time out or be appended out of order (KAFKA-14312, KAFKA-15591, KAFKA-19880). With
     /// `must_start_at_zero` it is refused instead, unless a producer has expired.
-    ///
-    /// Differs from Kafka: a transactional producer must start at sequence 0 in a partition, unless records
-    /// were deleted from it or a producer has expired. Kafka requires that always with `transaction.version` 2,
-    /// and otherwise only the lowest sequence that it has tried to verify.
     ///
     /// # Errors
     ///

@@ -59,7 +59,7 @@ impl PartitionLog {
         }
         // The segments below the log start offset are deleted, whatever has advanced it.
         if self.segment_containing(self.log_start) > 0 {
-            self.checkpoint_log_start(disk)?;
+            self.release_segments(disk)?;
         }
         Ok(())
     }

@@ -63,13 +63,18 @@ impl RemotePrefix {
 }
 
 impl PartitionLog {
-    /// Returns the state of the remote prefix, with the producers and transactions of the local batches below `end`.
+    /// Returns the state below the local log start offset, with the producers and transactions of the local batches below `end`.
     pub(super) fn replay(&self, end: Offset, disk: &dyn Disk) -> Result<LogSnapshot, DiskError> {
         let (mut state, segments) = match &self.remote {
             Some(remote) => (remote.state.clone(), self.live_segments()),
-            None => (LogSnapshot::default(), &self.segments[..]),
+            None => {
+                let producers = self.deleted_producers.clone();
+                (LogSnapshot { producers, ..LogSnapshot::default() }, &self.segments[..])
+            }
         };
         for segment in segments.iter().take_while(|segment| segment.base_offset < end) {
+            // Kafka takes a snapshot when it rolls a segment.
+            state.producers.keep_last_batches();
             for entry in segment.index.iter() {
                 let header = &entry.header;
                 let marker = if is_marker(header) { Marker::of(&segment.batch(&entry, disk)?) } else { None };

@@ -2,26 +2,25 @@
 //!
 //! There are three steps. The offset advances in memory, which a crash undoes, so records that DeleteRecords
 //! has deleted can come back. A checkpoint writes it to the file `log-start-offset`. Once that file is
-//! durable, the segments entirely below the offset are deleted. Recovery treats the segment named in the file
-//! as the first one, whether or not earlier ones still exist. The file is ignored if a later truncation or
-//! reset has replaced that segment.
+//! durable and a retention check has run, the segments entirely below the offset are deleted. Recovery treats the
+//! segment named in the file as the first one, whether or not earlier ones still exist. The file is ignored if a later
+//! truncation or reset has replaced that segment.
 //!
-//! In a tiered log the offset is the local log start offset, and the same file has the [`RemotePrefix`].
+//! In a tiered log the offset is the local log start offset, and the same file has the [`RemotePrefix`]. In another log it
+//! has the producers whose last batch is below the offset, which Kafka keeps in its `.snapshot` files.
 //!
 //! Differs from Kafka: each log has its own file for the log start offset, instead of one checkpoint for all
 //! logs.
 //!
-//! Differs from Kafka: the log start offset of a tiered log is written on every advance, so a crash does not
-//! revert it.
-//!
-//! Differs from Kafka: the segments below a log start offset are deleted at its checkpoint, if that comes
-//! before the next retention check.
+//! Differs from Kafka (affects results): the log start offset of a tiered log is written on every advance, so a
+//! crash does not bring back records that DeleteRecords has deleted.
 
 use super::cleaner::DELETED;
 use super::error::LogError;
 use super::partition_log::PartitionLog;
+use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
-use super::snapshot::RemotePrefix;
+use super::snapshot::{LogSnapshot, RemotePrefix};
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::{Outbox, Outgoing};
@@ -51,11 +50,12 @@ impl LogStartCheckpoint {
         Ok(text.and_then(|text| LogStartCheckpoint::parse(std::str::from_utf8(text).ok()?)))
     }
 
-    /// Reads the remote prefix that was written with this entry, if any. Fails on a disk error.
-    pub fn read_remote(&self, dir: &str, disk: &dyn Disk) -> Result<Option<Box<RemotePrefix>>, DiskError> {
+    /// Reads the state below the offset that was written with this entry, if any. Its log start offset is lower
+    /// only if the object store has records of the log. Fails on a disk error.
+    pub fn read_prefix(&self, dir: &str, disk: &dyn Disk) -> Result<Option<Box<RemotePrefix>>, DiskError> {
         let content = disk.read_file(&start_path(dir))?.unwrap_or_default();
-        let remote = content.splitn(2, |byte| *byte == SEPARATOR).nth(1).and_then(RemotePrefix::decode);
-        Ok(remote.filter(|remote| (0..self.offset).contains(&remote.log_start)).map(Box::new))
+        let prefix = content.splitn(2, |byte| *byte == SEPARATOR).nth(1).and_then(RemotePrefix::decode);
+        Ok(prefix.filter(|prefix| (0..=self.offset).contains(&prefix.log_start)).map(Box::new))
     }
 
     fn parse(text: &str) -> Option<LogStartCheckpoint> {
@@ -111,6 +111,8 @@ pub(super) struct StartState {
     may_remove: bool,
     /// Whether the log start offset has advanced since the file was written.
     is_stale: bool,
+    /// Whether the segments below the log start offset stay until the next retention check.
+    awaits_retention: bool,
 }
 
 impl StartState {
@@ -123,7 +125,7 @@ impl StartState {
     /// deleted until the log start offset advances again.
     pub fn on_synced(&mut self, token: SyncToken, is_durable: bool) -> bool {
         let is_mine = self.writing.take_if(|mine| *mine == token).is_some();
-        self.may_remove |= is_mine && is_durable;
+        self.may_remove |= is_mine && is_durable && !self.awaits_retention;
         is_mine
     }
 }
@@ -191,6 +193,16 @@ impl PartitionLog {
     pub fn checkpoint_log_start(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         if self.start.is_stale {
             self.set_local_start(self.log_start, None, disk)?;
+            self.start.awaits_retention = true;
+        }
+        Ok(())
+    }
+
+    /// Lets the segments below the log start offset be deleted as soon as that offset is durable
+    /// (`UnifiedLog.deleteLogStartOffsetBreachedSegments`). Fails on a disk error.
+    pub(super) fn release_segments(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        if self.start.is_stale || self.start.awaits_retention {
+            self.set_local_start(self.log_start, None, disk)?;
         }
         Ok(())
     }
@@ -206,10 +218,17 @@ impl PartitionLog {
         let remote = remote.filter(|remote| remote.log_start < to);
         let recorded = LogStartCheckpoint::within(&self.segments[self.segment_containing(to)].name, to);
         let mut content = recorded.text().into_bytes();
-        content.extend(remote.iter().flat_map(|remote| [SEPARATOR].into_iter().chain(remote.encode())));
+        let deleted_producers =
+            if remote.is_some() { ProducerStates::default() } else { self.producers.entirely_below(to) };
+        let state = LogSnapshot { producers: deleted_producers.clone(), ..LogSnapshot::default() };
+        let deleted = (!deleted_producers.by_id.is_empty()).then_some(RemotePrefix { log_start: to, state });
+        if let Some(prefix) = remote.as_ref().or(deleted.as_ref()) {
+            content.push(SEPARATOR);
+            content.extend(prefix.encode());
+        }
         let token = disk.replace(&start_path(&self.dir), content.into())?;
-        self.start =
-            StartState { writing: Some(token), recorded: Some(recorded), may_remove: false, is_stale: false };
+        self.start = StartState { writing: Some(token), recorded: Some(recorded), ..StartState::default() };
+        self.deleted_producers = deleted_producers;
         self.log_start = to;
         self.remote = remote.map(Box::new);
         self.transactions.truncate_from_start(to);
@@ -314,9 +333,12 @@ mod tests {
     }
 
     #[test]
-    fn segments_are_deleted_only_after_the_log_start_is_durable() {
+    fn segments_are_deleted_only_after_a_retention_check_and_once_the_log_start_is_durable() {
         let mut log = log();
         advance(&mut log, 3);
+        finish_syncs(&mut log);
+        assert_eq!(segments(&log), 6, "a checkpoint deletes nothing");
+        log.log.release_segments(&mut log.disk).unwrap();
         log.log.delete_obsolete_segments(&mut log.disk, &mut log.out).unwrap();
         assert_eq!((log.log.log_start_offset(), segments(&log)), (3, 6));
         finish_syncs(&mut log);

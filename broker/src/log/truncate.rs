@@ -11,6 +11,7 @@
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
+use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
 use super::snapshot::RemotePrefix;
 use super::start::StartState;
@@ -30,9 +31,6 @@ impl PartitionLog {
     ///
     /// Differs from Kafka: a truncation to an offset inside a batch or a gap is rounded down to the end of the
     /// previous batch, which becomes the log end offset.
-    ///
-    /// Differs from Kafka: producer state is rebuilt from the batch headers in the log, not from snapshot
-    /// files.
     ///
     /// # Errors
     ///
@@ -172,6 +170,7 @@ impl PartitionLog {
         self.roll_next = false;
         let state = remote.as_ref().map(|remote| remote.state.clone()).unwrap_or_default();
         self.producers = state.producers;
+        self.deleted_producers = ProducerStates::default();
         self.transactions = state.transactions;
         self.epochs = state.epochs;
         if self.remote.take().is_some() || remote.is_some() {

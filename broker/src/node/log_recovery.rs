@@ -5,7 +5,10 @@
 //! from the beginning (`LogLoader.recoverLog`).
 //!
 //! Differs from Kafka: log recovery repairs the logs at boot, and the broker then waits for as long as it would
-//! take. It ignores a dynamic `num.recovery.threads.per.data.dir`.
+//! take.
+//!
+//! Differs from Kafka (affects results): log recovery ignores a `num.recovery.threads.per.data.dir` that was set while
+//! the broker ran. Kafka reads it from ZooKeeper, or from its newest metadata snapshot.
 
 use crate::config::{DataVolumes, NodeConfig};
 use crate::log::LogDir;

@@ -4,13 +4,15 @@ use std::collections::VecDeque;
 
 use crate::ids::{BrokerEpoch, NodeId, ProducerId};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
-use crate::time::{Duration, Instant};
+use crate::time::{Duration, Instant, earliest};
 use crate::wire::messages::{AllocateProducerIdsRequest, BrokerId, InitProducerIdResponse};
-use crate::wire::{NO_ERROR, Response};
+use crate::wire::{ErrorCode, NO_ERROR, Response};
 
 /// The base of this module's call ids, which keeps them distinct from other calls of [`Caller::Forward`].
 const FIRST_CALL: u64 = 1 << 63;
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+/// How long InitProducerId waits for a block: the default `retry.backoff.ms` of a producer.
+const MAX_WAIT: Duration = Duration::from_millis(100);
 
 /// This broker's current block of producer ids, and the requests waiting for an id.
 #[derive(Debug)]
@@ -18,7 +20,8 @@ pub struct ProducerIdManager {
     node_id: NodeId,
     next: ProducerId,
     end: ProducerId,
-    waiting: VecDeque<ReplyTo>,
+    /// The requests that wait for a block, each with its deadline.
+    waiting: VecDeque<(ReplyTo, Instant)>,
     /// Whether the transaction coordinator needed a producer id when none was left, so a new block is
     /// required.
     is_exhausted: bool,
@@ -47,10 +50,13 @@ impl ProducerIdManager {
         id >= FIRST_CALL
     }
 
-    /// Handles InitProducerId without a transactional id. Responds with a new producer id and epoch 0 as soon
-    /// as an id is available.
-    pub fn init(&mut self, to: ReplyTo, out: &mut Outbox) {
-        self.waiting.push_back(to);
+    /// Handles InitProducerId without a transactional id. Responds with a new producer id and epoch 0, or with
+    /// COORDINATOR_LOAD_IN_PROGRESS if the broker has none (`RPCProducerIdManager.generateProducerId`).
+    ///
+    /// Differs from Kafka: a broker without producer ids waits up to 100 ms for them before it refuses InitProducerId.
+    /// Kafka refuses at once, and the producer retries after that time.
+    pub fn init(&mut self, to: ReplyTo, now: Instant, out: &mut Outbox) {
+        self.waiting.push_back((to, now + MAX_WAIT));
         self.serve(out);
     }
 
@@ -72,11 +78,17 @@ impl ProducerIdManager {
 
     /// Drops the waiting requests of a closed client connection.
     pub fn connection_closed(&mut self, connection: crate::io::ConnectionId) {
-        self.waiting.retain(|to| to.connection != connection);
+        self.waiting.retain(|(to, _)| to.connection != connection);
     }
 
-    /// Requests a block of producer ids from the controller if one is needed and no request is in flight.
+    /// Refuses the requests that have waited too long, and requests a block of producer ids from the controller if one
+    /// is needed and no request is in flight.
     pub fn poll(&mut self, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
+        while let Some((to, _)) = self.waiting.pop_front_if(|(_, deadline)| *deadline <= now) {
+            self.is_exhausted = true;
+            let refusal = InitProducerIdResponse::default().with_producer_epoch(-1);
+            out.reply(to, refusal.with_error_code(ErrorCode::CoordinatorLoadInProgress.code()));
+        }
         self.retry_at = self.retry_at.filter(|at| *at > now);
         if !self.needs_block() || self.in_flight.is_some() || self.retry_at.is_some() {
             return;
@@ -108,14 +120,15 @@ impl ProducerIdManager {
         }
     }
 
-    /// Returns when the failed block request is retried.
+    /// Returns when the failed block request is retried, or a waiting request is refused.
     pub fn next_deadline(&self) -> Option<Instant> {
-        if self.needs_block() { self.retry_at } else { None }
+        let retry_at = self.retry_at.filter(|_| self.needs_block());
+        earliest(retry_at, self.waiting.front().map(|(_, deadline)| *deadline))
     }
 
     fn serve(&mut self, out: &mut Outbox) {
         while self.next < self.end {
-            let Some(to) = self.waiting.pop_front() else { return };
+            let Some((to, _)) = self.waiting.pop_front() else { return };
             out.reply(to, InitProducerIdResponse::default().with_producer_id(self.next.into()));
             self.next += 1;
         }
@@ -134,12 +147,12 @@ mod tests {
     fn a_failed_request_is_sent_again_after_the_backoff() {
         let mut ids = ProducerIdManager::new(NodeId(1));
         let mut out = Outbox::default();
-        ids.init(reply_to(ApiKey::InitProducerId, 5, Listener::Client), &mut out);
+        ids.init(reply_to(ApiKey::InitProducerId, 5, Listener::Client), Instant(0), &mut out);
         ids.poll(1, Instant(0), &mut out);
         ids.handle_result(FIRST_CALL + 1, Err(CallError::TimedOut), Instant(0), &mut out);
         let due = Instant(0) + RETRY_BACKOFF;
         assert_eq!(ids.next_deadline(), Some(due));
         ids.poll(1, due, &mut out);
-        assert_eq!((ids.next_deadline(), out.list.len()), (None, 2));
+        assert_eq!((ids.next_deadline(), out.list.len()), (Some(Instant(0) + MAX_WAIT), 2));
     }
 }

@@ -9,7 +9,10 @@
 //! former leader can reject several batches of one producer, whose retries are then out of order.
 //!
 //! Differs from Kafka: a request that blocks on a slow disk takes effect in all its partitions when its last append has
-//! ended. Of the group coordinator's writes, only offset commits wait.
+//! ended.
+//!
+//! Differs from Kafka (affects results): of the group coordinator's writes, only offset commits and the assignments of
+//! classic groups wait for a slow disk. A group of another protocol can still rebalance.
 
 use std::collections::VecDeque;
 
@@ -57,7 +60,7 @@ struct Handler {
 }
 
 enum Blocked {
-    Commit(ReplyTo, Request),
+    GroupWrite(ReplyTo, Request),
     Fetched(CompletedCall),
 }
 
@@ -148,6 +151,9 @@ impl BrokerRole {
                 keys.extend(of_coordinator(TRANSACTION_STATE_TOPIC, &end.transactional_id))
             }
             Request::OffsetCommit(commit) => keys.extend(of_coordinator(OFFSETS_TOPIC, &commit.group_id)),
+            Request::SyncGroup(sync) if !sync.assignments.is_empty() => {
+                keys.extend(of_coordinator(OFFSETS_TOPIC, &sync.group_id))
+            }
             Request::TxnOffsetCommit(commit) => keys.extend(of_coordinator(OFFSETS_TOPIC, &commit.group_id)),
             _ => {}
         }
@@ -197,9 +203,9 @@ impl Node {
         if appends.is_empty() && not_before <= now {
             return self.dispatch(to, request, now, disk);
         }
-        if matches!(request, Request::OffsetCommit(_) | Request::TxnOffsetCommit(_)) {
+        if matches!(request, Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) | Request::SyncGroup(_)) {
             let wait = Wait { since: now, dirs: appends.iter().map(|(_, dir)| *dir).collect() };
-            self.slow_appends.others.push((wait, Blocked::Commit(to, request)));
+            self.slow_appends.others.push((wait, Blocked::GroupWrite(to, request)));
         } else {
             self.slow_appends.handlers.push(Handler { to, request, not_before, appends, locked_at: None });
             self.slow_appends.advance_handlers(now, disk);
@@ -266,7 +272,7 @@ impl Node {
         }
         while let Some(due) = self.slow_appends.others.iter().position(|(wait, _)| wait.end(disk) <= now) {
             match self.slow_appends.others.remove(due).1 {
-                Blocked::Commit(to, request) => self.dispatch(to, request, now, disk),
+                Blocked::GroupWrite(to, request) => self.dispatch(to, request, now, disk),
                 Blocked::Fetched(call) => self.finish_call(call, now, disk),
             }
         }

@@ -47,7 +47,7 @@ impl BrokerRole {
         out: &mut Outbox,
     ) {
         if matches!(&request, Request::InitProducerId(request) if request.transactional_id.is_none()) {
-            return self.producer_ids.init(to, out);
+            return self.producer_ids.init(to, now, out);
         }
         self.with_transactions(now, disk, out, |transactions, scope| match request {
             Request::InitProducerId(request) => transactions.init_producer_id(to, &request, scope),

@@ -14,7 +14,7 @@ use crate::config::BrokerConfig;
 use crate::group::{OFFSETS_TOPIC, partition_in};
 use crate::io::{ConnectionId, Disk, Listener};
 use crate::metadata::MetadataImage;
-use crate::replica::{Verification, VerificationResults};
+use crate::replica::{ADDING_PRODUCE_VERSION, Verification, VerificationResults};
 use crate::rpc::{Call, CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
@@ -27,8 +27,7 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 
-/// The first Produce and TxnOffsetCommit versions in which the leader adds the partition to the transaction.
-const ADDING_PRODUCE_VERSION: i16 = 12;
+/// The first TxnOffsetCommit version in which the leader adds the partition to the transaction.
 const ADDING_COMMIT_VERSION: i16 = 5;
 /// The first TxnOffsetCommit and Produce versions that support TRANSACTION_ABORTABLE.
 const ABORTABLE_COMMIT_VERSION: i16 = 4;
@@ -248,15 +247,16 @@ impl BrokerRole {
             })
         });
         let topic = if has_any { self.image.topic_by_name(OFFSETS_TOPIC) } else { None };
+        let is_adding = to.api_version >= ADDING_COMMIT_VERSION;
         let verification = topic.and_then(|topic| {
             let offsets_partition = partition_in(topic, &request.group_id, &self.image);
             self.replica.verification_of(
                 (topic.id, offsets_partition),
                 (request.producer_id.0, request.producer_epoch),
+                is_adding,
             )
         });
         let verifications = verification.into_iter().collect();
-        let is_adding = to.api_version >= ADDING_COMMIT_VERSION;
         self.verify_and_execute(
             PendingVerification {
                 to,
@@ -357,7 +357,7 @@ impl BrokerRole {
                 let result = verified.iter().next().map_or(Ok(()), |(key, result)| {
                     let is_late = self
                         .replica
-                        .verification_of(*key, producer)
+                        .verification_of(*key, producer, to.api_version >= ADDING_COMMIT_VERSION)
                         .is_some_and(|now| Ok(now.guard) != *result);
                     result.and(if is_late { Err(ErrorCode::InvalidTxnState) } else { Ok(()) })
                 });

@@ -19,6 +19,9 @@ pub struct Candidate {
 
 impl Candidate {
     /// Starts the election backoff, after too many rejections or the election timeout.
+    ///
+    /// Differs from Kafka: in Kafka 4.4 a candidate that has lost waits out its election timeout, and then starts a
+    /// pre-vote without a backoff. After a split vote that is 0.1 to 0.2 s sooner.
     pub fn start_backoff(&mut self, timing: &mut Timing, now: Instant) {
         self.backing_off_until.get_or_insert_with(|| now + timing.election_backoff(self.retries + 1));
     }

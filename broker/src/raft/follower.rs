@@ -258,7 +258,10 @@ impl Follower {
                 self.fetcher.on_snapshot_chunk(&chunk, state, disk)?
             }
             _ => {
-                self.fetcher.is_discovering = !was_discovering && !state.membership.is_voter();
+                // Static voters are their own bootstrap servers, so the leader that was just picked is not tried again.
+                let has_picked_leader = is_from_leader && state.membership.is_static();
+                self.fetcher.is_discovering =
+                    (!was_discovering || has_picked_leader) && !state.membership.is_voter();
                 return Ok(());
             }
         };

@@ -4,6 +4,7 @@
 use super::voters::{VoterSet, VoterSetHistory};
 use crate::collections::{VecMap, VecSet};
 use crate::config::NodeConfig;
+use crate::defects::Hang;
 use crate::ids::{NodeId, Offset, Uuid};
 use crate::io::{Address, Listener};
 use crate::metadata::KRAFT_VERSION;
@@ -17,6 +18,8 @@ pub(super) struct Membership {
     is_voter: bool,
     /// Whether the configured voter set can make this node a voter.
     is_initial_controller: bool,
+    /// Whether [`Hang::RemovedVoter`] is corrected.
+    votes_until_commit: bool,
     /// The configured `kraft.version`.
     level: Option<i16>,
     sets: VoterSetHistory,
@@ -40,6 +43,7 @@ impl Membership {
             is_controller: config.is_controller,
             is_voter: is_initial_controller && config.voters.contains_key(&config.node_id),
             is_initial_controller,
+            votes_until_commit: config.defects.corrects(Hang::RemovedVoter),
             level,
             sets: VoterSetHistory::new(&config.voters),
             ids: config.voters.keys().copied().collect(),
@@ -128,18 +132,15 @@ impl Membership {
         (self.sets.latest_offset().unwrap_or(-1), self.ids.iter().copied().collect())
     }
 
-    /// Returns whether this node is a voter, or was one before a removal that is not yet committed. It may be
-    /// the only node that has the removal record, and then no other node can be elected (Ongaro's thesis,
-    /// 4.2.2).
-    ///
-    /// Differs from Kafka (affects results): a voter can be elected until its removal is committed. In Kafka
-    /// it must be in its latest voter set, so with two voters, if the leader removes itself and crashes
-    /// before the other has the record, no leader is ever elected again.
+    /// Returns whether this node is in its latest voter set (`QuorumState.isVoter`). A removed leader may be the only
+    /// node that has the record of its removal, and with two voters no other node can then be elected. The
+    /// correction keeps it a voter until that record is committed (Ongaro's thesis, 4.2.2).
     fn may_vote(&self, high_watermark: Offset) -> bool {
         let has_me = |set: &VoterSet| {
             set.get(&self.me).is_some_and(|voter| voter.matches_directory(self.directory_id))
         };
-        let uncommitted = self.sets.latest_offset().filter(|offset| *offset >= high_watermark);
+        let uncommitted =
+            self.sets.latest_offset().filter(|offset| self.votes_until_commit && *offset >= high_watermark);
         let was_there = |offset| has_me(self.sets.at(offset).unwrap_or(self.sets.configured()));
         let is_eligible =
             self.is_initial_controller || self.is_controller && self.sets.latest_offset().is_some();

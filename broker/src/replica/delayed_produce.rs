@@ -22,7 +22,7 @@ pub enum AwaitedOffset {
     /// The recovery point, with acks=1 during a flush that `flush.messages` requires.
     ///
     /// Differs from Kafka: a Produce request that waits for a flush (`flush.messages`) can time out in the
-    /// broker, or fail because leadership moves. In Kafka the append blocks during the flush.
+    /// broker, when its client gives up too. In Kafka the append blocks during the flush.
     RecoveryPoint,
 }
 
@@ -186,13 +186,12 @@ impl DelayedProduces {
         self.complete_up_to(key, AwaitedOffset::RecoveryPoint, recovery_point, None, None, out);
     }
 
-    /// Fails this partition in all delayed produces with NOT_LEADER_OR_FOLLOWER after leadership is lost.
-    /// Whether their records were replicated is unknown. Produce responses name the new leader.
+    /// Fails this partition with NOT_LEADER_OR_FOLLOWER in the produces that wait for replication, after leadership is
+    /// lost. Whether their records were replicated is unknown. Produce responses name the new leader. A produce that
+    /// waits for a flush still succeeds, because in Kafka the change of role waits for its append.
     pub fn fail(&mut self, key: &PartitionKey, leader: &LeaderHint, out: &mut Outbox) {
-        let error = ErrorCode::NotLeaderOrFollower;
-        for until in [AwaitedOffset::HighWatermark, AwaitedOffset::RecoveryPoint] {
-            self.complete_up_to(key, until, Offset::MAX, Some(error), Some(leader), out);
-        }
+        let error = Some(ErrorCode::NotLeaderOrFollower);
+        self.complete_up_to(key, AwaitedOffset::HighWatermark, Offset::MAX, error, Some(leader), out);
     }
 
     fn complete_up_to(

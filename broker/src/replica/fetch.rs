@@ -230,7 +230,7 @@ pub(super) fn read_dirty_partitions(
                 // A request that names topics by name cannot receive UNKNOWN_TOPIC_ID.
                 let is_unknown = error == ErrorCode::UnknownTopicId && !session.names.is_empty();
                 let error = if is_unknown { ErrorCode::UnknownTopicOrPartition } else { error };
-                let mut data = read_error_response(partitions, &key, error);
+                let mut data = read_error_response(partitions, &key, session.reader, error);
                 leader_hint(partitions, &key, scope.image).add_to_fetch_response(
                     &mut data,
                     &mut pass.response,

@@ -105,7 +105,7 @@ impl ReplicaManager {
             previous_broker_epoch: clean_shutdown.unwrap_or(-1),
             // In ZooKeeper mode the roles come from requests, so there is no metadata log to catch up with.
             is_caught_up: config.coordination() == Coordination::ZooKeeper,
-            fetchers: ReplicaFetcherManager::default(),
+            fetchers: ReplicaFetcherManager::new(&config.defects),
             proposals: AlterPartitionManager::new(&config.defects),
             isr_changes: IsrChanges::default(),
             reads: FetchManager::new(&config.broker, now),
@@ -283,12 +283,12 @@ impl ReplicaManager {
     /// Returns the partitions in which this Produce request would start a transaction, which the coordinator
     /// must verify (KIP-890).
     pub fn verifications(
-        &self,
+        &mut self,
         request: &ProduceRequest,
         version: i16,
         image: &MetadataImage,
     ) -> Vec<Verification> {
-        verification::verifications(&self.partitions, &self.internal, request, version, image)
+        verification::verifications(&mut self.partitions, &self.internal, request, version, image)
     }
 
     /// Returns the transaction verification needed before a coordinator writes to a partition on a producer's
@@ -298,8 +298,9 @@ impl ReplicaManager {
         &self,
         key: PartitionKey,
         producer: (ProducerId, ProducerEpoch),
+        is_adding: bool,
     ) -> Option<Verification> {
-        verification::verification_of(&self.partitions, key, producer)
+        verification::verification_of(&self.partitions, key, producer, is_adding)
     }
 
     /// Returns the current verification guard of a producer in a partition's log.

@@ -88,7 +88,7 @@ pub use internal::CoordinatorUpdate;
 pub use log_dirs::LogDirIds;
 pub use manager::ReplicaManager;
 pub use partition::Partition;
-pub use verification::{Verification, VerificationResults};
+pub use verification::{ADDING_PRODUCE_VERSION, Verification, VerificationResults};
 pub use writeback::MAX_DIRTY_TIME;
 
 use crate::ids::TopicId;

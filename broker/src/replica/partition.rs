@@ -10,6 +10,7 @@ use crate::metadata::{MetadataImage, PartitionRegistration};
 use crate::replica::Scope;
 use crate::replica::follower_state::FollowerState;
 use crate::replica::isr::Isr;
+use crate::replica::verification::FirstSequences;
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::trace::{LeaderView, Observation, TruncationReason};
@@ -119,6 +120,8 @@ pub struct Partition {
     partition_epoch: PartitionEpoch,
     replicas: Vec<NodeId>,
     min_isr_config: i32,
+    /// The sequence numbers with which transactional producers must begin.
+    pub(super) first_sequences: FirstSequences,
     proposals: u64,
 }
 
@@ -133,6 +136,7 @@ impl Partition {
             partition_epoch: -1,
             replicas: Vec::new(),
             min_isr_config: config.min_insync_replicas,
+            first_sequences: FirstSequences::default(),
             proposals: 0,
         }
     }

@@ -168,7 +168,7 @@ pub(super) fn produce(
                     scope.image.partition(&id, number).ok_or(ErrorCode::UnknownTopicOrPartition)?;
                 }
                 check_request(&records, to.api_version, request.transactional_id.is_some())?;
-                check_verification(partitions, key, &records, verified)?;
+                check_verification(partitions, key, &records, to.api_version, verified)?;
                 Ok((key, append_for_client(partitions, key, records, acks, scope)?))
             });
             match appended {

@@ -172,17 +172,21 @@ pub(super) fn read_remote(
 
 /// Builds the response for a partition that cannot be read.
 ///
-/// Differs from Kafka: a Fetch response with OFFSET_OUT_OF_RANGE includes the log start offset, so that a
-/// follower needs no ListOffsets request to find it.
+/// Differs from Kafka: a Fetch response with OFFSET_OUT_OF_RANGE includes the log start offset, and for a
+/// follower also the log end offset, so that a follower needs no ListOffsets requests to find them.
 pub(super) fn read_error_response(
     partitions: &Partitions,
     key: &PartitionKey,
+    reader: FetchSender,
     error: ErrorCode,
 ) -> PartitionData {
     let mut data = error_response(key.1, error);
     match (error, partitions.get(key)) {
         (ErrorCode::OffsetOutOfRange, Some(partition)) => {
-            data.log_start_offset = partition.log.log_start_offset()
+            data.log_start_offset = partition.log.log_start_offset();
+            if reader.is_follower() {
+                data.diverging_epoch.end_offset = partition.log.log_end_offset();
+            }
         }
         (ErrorCode::OffsetMovedToTieredStorage, Some(partition)) => {
             add_start_hints(&mut data, &partition.log)

@@ -39,33 +39,86 @@ pub struct Verification {
 /// The coordinator's result for each `Verification`.
 pub type VerificationResults = VecMap<PartitionKey, Result<VerificationGuard, ErrorCode>>;
 
+/// The first Produce version in which the leader adds the partition to the transaction (`transaction.version` 2).
+pub const ADDING_PRODUCE_VERSION: i16 = 12;
+
+/// The lowest sequence number that a leader has seen from each transactional producer of which it has no batch, with
+/// the producer's epoch. Source: `VerificationStateEntry`.
+#[derive(Debug, Default)]
+pub struct FirstSequences(VecMap<ProducerId, (ProducerEpoch, i32)>);
+
+impl FirstSequences {
+    fn note(&mut self, header: &BatchHeader) {
+        let seen = (header.producer_epoch, header.base_sequence);
+        let (epoch, lowest) = *self.0.entry(header.producer_id).or_insert(seen);
+        if seen.0 > epoch || seen.0 == epoch && seen.1 < lowest {
+            self.0.insert(header.producer_id, seen);
+        }
+    }
+
+    /// Fails with OUT_OF_ORDER_SEQUENCE_NUMBER if an earlier batch was seen. Otherwise forgets the producer.
+    fn admit(&mut self, header: &BatchHeader) -> Result<(), ErrorCode> {
+        if self.0.get(&header.producer_id).is_some_and(|(_, lowest)| *lowest < header.base_sequence) {
+            return Err(ErrorCode::OutOfOrderSequenceNumber);
+        }
+        self.0.remove(&header.producer_id);
+        Ok(())
+    }
+}
+
 /// Returns the verifications that a Produce request needs before it can be appended.
 pub(super) fn verifications(
-    partitions: &Partitions,
+    partitions: &mut Partitions,
     internal: &InternalTopics,
     request: &ProduceRequest,
     version: i16,
     image: &MetadataImage,
 ) -> Vec<Verification> {
-    let topics = request.topic_data.iter().filter_map(|topic| {
-        let id = produced_topic(internal, version, &topic.name, topic.topic_id, image).ok()?;
-        Some((id, &topic.partition_data))
-    });
-    let written = topics.flat_map(|(id, all)| all.iter().map(move |data| ((id, data.index), &data.records)));
-    written.filter_map(|(key, records)| verification(partitions, key, records.as_ref()?)).collect()
+    let mut needed = Vec::new();
+    for topic in &request.topic_data {
+        let Ok(id) = produced_topic(internal, version, &topic.name, topic.topic_id, image) else { continue };
+        for data in &topic.partition_data {
+            let key = (id, data.index);
+            let records = data.records.as_ref();
+            let Some((header, verification)) =
+                records.and_then(|records| verification(partitions, key, records, version))
+            else {
+                continue;
+            };
+            if let Some(partition) = partitions.get_mut(&key)
+                && partition.log.producers().get(header.producer_id).is_none()
+            {
+                partition.first_sequences.note(&header);
+            }
+            needed.push(verification);
+        }
+    }
+    needed
 }
 
-fn verification(partitions: &Partitions, key: PartitionKey, records: &Bytes) -> Option<Verification> {
+/// Returns the verification that a batch needs, if any, with its header.
+fn verification(
+    partitions: &Partitions,
+    key: PartitionKey,
+    records: &Bytes,
+    version: i16,
+) -> Option<(BatchHeader, Verification)> {
     let header = BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)?;
-    verification_of(partitions, key, (header.producer_id, header.producer_epoch))
+    let producer = (header.producer_id, header.producer_epoch);
+    Some((header, verification_of(partitions, key, producer, version >= ADDING_PRODUCE_VERSION)?))
 }
 
 /// Returns the verification that a producer needs before it writes to a partition led by this broker, if any.
+/// `is_adding`: the leader adds the partition to the transaction, which no config switches off.
 pub(super) fn verification_of(
     partitions: &Partitions,
     key: PartitionKey,
     producer: (ProducerId, ProducerEpoch),
+    is_adding: bool,
 ) -> Option<Verification> {
+    if !is_adding && !partitions.config().verifies_transactions {
+        return None;
+    }
     let partition = partitions.get(&key).filter(|partition| partition.is_leader())?;
     let log = &partition.log;
     let (id, epoch) = producer;
@@ -91,15 +144,27 @@ pub(super) fn guard(
     VerificationGuard(log.and_then(|log| log.transactions().last_marker(producer_id)))
 }
 
-/// Checks that the records need no verification or have passed it. Fails with the coordinator's error, or
-/// with INVALID_TXN_STATE if they were not verified or the verified transaction has ended.
+/// Checks that the records need no verification or have passed it. Fails with the coordinator's error, with
+/// INVALID_TXN_STATE if they were not verified or the verified transaction has ended, or with
+/// OUT_OF_ORDER_SEQUENCE_NUMBER if they have overtaken their producer's first batch (`ProducerAppendInfo.checkSequence`).
 pub(super) fn check_verification(
-    partitions: &Partitions,
+    partitions: &mut Partitions,
     key: PartitionKey,
     records: &Bytes,
+    version: i16,
     verified: &VerificationResults,
 ) -> Result<(), ErrorCode> {
-    let Some(verification) = verification(partitions, key, records) else { return Ok(()) };
+    let Some((header, verification)) = verification(partitions, key, records, version) else { return Ok(()) };
     let guard = (*verified.get(&key).unwrap_or(&Err(ErrorCode::InvalidTxnState)))?;
-    if verification.guard <= guard { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
+    if verification.guard > guard {
+        return Err(ErrorCode::InvalidTxnState);
+    }
+    let Some(partition) = partitions.get_mut(&key) else { return Ok(()) };
+    if partition.log.producers().get(header.producer_id).is_some() {
+        return Ok(());
+    }
+    if version >= ADDING_PRODUCE_VERSION && header.base_sequence != 0 {
+        return Err(ErrorCode::OutOfOrderSequenceNumber);
+    }
+    partition.first_sequences.admit(&header)
 }

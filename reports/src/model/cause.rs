@@ -52,6 +52,7 @@ causes! {
     ResentWrite = "resent-write", "The ZooKeeper controller treated a write as failed that it had sent twice, a defect of Kafka 3.9.";
     PartialMetadata = "partial-metadata", "A broker in ZooKeeper mode listed only some partitions of a topic, a defect of Kafka 3.9.";
     MarkerSkipped = "marker-skipped", "A transaction ended while one of its partitions had no leader, and got no marker there, a defect of Kafka 4.3 and 4.4.";
+    KafkaHang = "kafka-hang", "A follower, a reassignment, the quorum or a group is in a state that Kafka does not leave by itself, a defect of Kafka 4.4.0.";
     NotMirrored = "not-mirrored", "Records had not reached another cluster when a site was lost, or when mirroring stopped.";
     MirrorGap = "mirror-gap", "MirrorMaker passed records that were deleted or at reused offsets, or the target lost their copies.";
     MirroredAgain = "mirrored-again", "MirrorMaker copied records again after a restart, a retry or an offset reset.";

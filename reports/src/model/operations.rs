@@ -54,7 +54,7 @@ impl Operations {
     }
 }
 
-/// A rolling update or a reassignment that can never complete.
+/// A rolling update, a reassignment or the removal of a voter that can never complete.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct StuckOperation {

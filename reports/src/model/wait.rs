@@ -75,6 +75,8 @@ wait_reasons! {
     OwnerDown = "a member that was not running kept its partitions";
     /// The partition waits for a rebalance.
     Unassigned = "no member was assigned the partition";
+    /// The partition has no owner, in a state that Kafka does not leave by itself. The text names the defect.
+    KafkaHang = "a defect of Kafka left the partition without an owner";
     /// The coordinator has removed a running member.
     SessionExpired = "a session expired before a commit";
     /// The group has no committed offset to go on from: it never had one, or it has expired, was lost or is out of range.
@@ -89,6 +91,8 @@ wait_reasons! {
     Processing = "the application was still processing records";
     /// A stream task is assigned, and does not run until it has its state.
     Restoring = "the task had not restored its state yet";
+    /// The partition has a new leader, and a Java member of a classic group validates its position only after a rebalance.
+    Rejoining = "its member followed the new leader only after the rebalance";
     /// The application has not resumed the partition.
     LeftPaused = "the partition stayed paused";
     /// A member of a share group holds the locks of the records.

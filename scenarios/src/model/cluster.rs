@@ -16,7 +16,15 @@ pub type ConfigMap = BTreeMap<String, String>;
 pub(crate) const NODES_MAX: u32 = 1_000;
 
 /// The names of all [`ClusterCorrection`]s.
-const CORRECTIONS: &[&str] = &["first-batch-overtaken", "marker-skipped"];
+pub const CLUSTER_CORRECTIONS: &[&str] = &[
+    "first-batch-overtaken",
+    "marker-skipped",
+    "follower-inside-batch",
+    "replaced-reassignment",
+    "removed-voter",
+    "downgraded-group",
+    "tasks-sent-once",
+];
 
 /// A defect of a Kafka release that a scenario can correct.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +34,16 @@ pub enum ClusterCorrection {
     FirstBatchOvertaken,
     /// A transaction waits until each of its partitions has a leader, and has its marker (KAFKA-20734).
     MarkerSkipped,
+    /// A follower whose log ends inside the leader's first batch empties its log, and fetches that batch.
+    FollowerInsideBatch,
+    /// A reassignment that replaces another one no longer adds the replicas that it removes.
+    ReplacedReassignment,
+    /// A voter can be elected until its removal is committed.
+    RemovedVoter,
+    /// A coordinator that loads a group which was downgraded to the classic protocol rebalances it.
+    DowngradedGroup,
+    /// A member of a streams group that reports other tasks than its assignment is sent the assignment again.
+    TasksSentOnce,
 }
 
 table! {
@@ -43,7 +61,7 @@ table! {
         /// The Kafka release of all nodes, such as "3.9". It selects feature levels, defaults and behaviours.
         release: Option<String> = release() as Release, "the newest, or 3.9 with ZooKeeper";
         /// The defects of the release that are corrected. Kafka has no such setting.
-        corrected: Vec<ClusterCorrection> = some_of(CORRECTIONS) as Words(CORRECTIONS), "none", Vec::new();
+        corrected: Vec<ClusterCorrection> = some_of(CLUSTER_CORRECTIONS) as Words(CLUSTER_CORRECTIONS), "none", Vec::new();
         /// Where the metadata is kept: in a KRaft quorum, or in ZooKeeper.
         coordination: Coordination = one_of(COORDINATIONS) as Word(COORDINATIONS), "kraft", Coordination::Kraft;
         /// Number of ZooKeeper servers, with `coordination = "zookeeper"`.

@@ -153,10 +153,8 @@ impl ClientLibrary {
         config
     }
 
-    /// Returns the given configs of a group member that writes in transactions over this library's defaults.
-    ///
-    /// Differs from Kafka: the consumer of a transactional librdkafka transform has the `socket.timeout.ms` of
-    /// its producer.
+    /// Returns the given configs of a group member that writes in transactions over this library's defaults. Its
+    /// `socket.timeout.ms` is that of the producer.
     pub fn transform_config(self, given: &ConfigMap) -> ConfigMap {
         self.member_config(&self.writer_config(given, true))
     }

@@ -308,6 +308,8 @@ pub(super) const FRANZ_GO: LibraryRow = LibraryRow {
         ("fetch.max.wait.ms", "5000"),
         ("max.poll.interval.ms", "60000"),
         ("partition.assignment.strategy", "cooperative-sticky"),
+        // A fetch may take `RequestTimeoutOverhead` longer than its wait.
+        ("request.timeout.ms", "15000"),
     ],
     producer_configs: &["linger.ms", "metadata.max.age.ms", "request.timeout.ms"],
     consumer_configs: &[

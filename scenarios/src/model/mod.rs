@@ -70,8 +70,8 @@ pub use client::{
     SlowRecord, Timestamps, Transform, client_id,
 };
 pub use cluster::{
-    BrokerOverride, Cluster, ClusterCorrection, ConfigMap, Coordination, Disk, MachineProfile, Mode, Network,
-    NetworkLink, TimingMode, Topic, default_controller_count,
+    BrokerOverride, CLUSTER_CORRECTIONS, Cluster, ClusterCorrection, ConfigMap, Coordination, Disk,
+    MachineProfile, Mode, Network, NetworkLink, TimingMode, Topic, default_controller_count,
 };
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
 pub use data::Data;

@@ -193,6 +193,9 @@ pub enum Subject {
     /// Changes of the ISR and of the assignment of a log.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Isr(usize),
+    /// The reassignment of a log.
+    /// It is affected as a whole, so [`Scope::range`] does not apply.
+    Reassignment(usize),
     /// The metadata quorum.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Quorum,
@@ -236,7 +239,8 @@ impl Subject {
             Records(..) | Keys(..) => Some(Unit::RecordId),
             Commits(..) | Membership(..) | ShareState(..) => Some(Unit::Event),
             ReportedSends | Copies(..) | MovedReads(..) => Some(Unit::Index),
-            Response(..) | Rows(..) | Client(..) | Group(..) | Isr(..) | Quorum | SharedKeys(..) => None,
+            Response(..) | Rows(..) | Client(..) | Group(..) | Isr(..) | Reassignment(..) | Quorum
+            | SharedKeys(..) => None,
         }
     }
 

@@ -203,6 +203,7 @@ impl Interest {
             | HistoryEvent::GroupRevoked { .. }
             | HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::PositionDeferred { .. }
             | HistoryEvent::ProcessingFailed { .. }
             | HistoryEvent::AutoCommitStarted { .. }
             | HistoryEvent::CommitFailed { .. }

@@ -184,13 +184,14 @@ fn records_deleted_by_a_step_do_not_count_against_the_configuration() {
 #[test]
 fn an_easy_defect_is_found_by_the_first_runs() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let search_for_defect =
-        search_for_defect(&[search_space("defects = [\"R07\"]")], Seed(1), u64::MAX, BranchMode::BEST)
-            .unwrap();
-    assert!(
-        search_for_defect.violated_check.is_some() && search_for_defect.runs <= 3,
-        "{search_for_defect:?}"
-    );
+    let spaces = [search_space("defects = [\"R07\"]")];
+    let mut runs = [1, 2, 3, 4, 5].map(|seed| {
+        let result = search_for_defect(&spaces, Seed(seed), u64::MAX, BranchMode::BEST).unwrap();
+        assert!(result.violated_check.is_some(), "{result:?}");
+        result.runs
+    });
+    runs.sort_unstable();
+    assert!(runs[2] <= 3, "expected a median of at most 3 runs, found {runs:?}");
     assert_eq!([0, 3, 40].map(|starts| Branching::after(starts).sequences), [1, 8, 8]);
 }
 

@@ -38,6 +38,10 @@ impl Plan {
         config.allow_auto_create_topics &= member.pattern.is_none()
             && member.stream.is_none()
             && member.topics.iter().any(|topic| self.is_created_on_demand(topic));
+        if let Some(ms) = member.transform.as_ref().and_then(|transform| transform.consumer_socket_timeout_ms)
+        {
+            config.socket_timeout = Some(broker::time::Duration::from_millis(ms));
+        }
         config
     }
 

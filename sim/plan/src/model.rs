@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort;
 use broker::config::{BrokerConfig, TopicConfig};
-use broker::defects::{Defect, DefectSet, ReleasedDefect};
+use broker::defects::{Defect, DefectSet, Hang, ReleasedDefect};
 use broker::ids::NodeId;
 use scenarios::model::{
     Bound, ClientLibrary, ClusterCorrection, CommitPoint, ConfigMap, Data, DiskMode, Distribution, Expect,
@@ -400,6 +400,9 @@ pub struct PlannedTransform {
     pub keys: Option<Keys>,
     /// `transactional.id`.
     pub transactional_id: String,
+    /// The consumer's `socket.timeout.ms`, if its library has one. That of the producer follows `transaction.timeout.ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consumer_socket_timeout_ms: Option<u64>,
 }
 
 /// One phase of a plan.
@@ -669,6 +672,11 @@ impl Plan {
         corrected.extend(self.infrastructure.corrected.iter().map(|correction| match correction {
             ClusterCorrection::FirstBatchOvertaken => ReleasedDefect::FirstBatchOvertaken,
             ClusterCorrection::MarkerSkipped => ReleasedDefect::MarkerSkipped,
+            ClusterCorrection::FollowerInsideBatch => Hang::FollowerInsideBatch.into(),
+            ClusterCorrection::ReplacedReassignment => Hang::ReplacedReassignment.into(),
+            ClusterCorrection::RemovedVoter => Hang::RemovedVoter.into(),
+            ClusterCorrection::DowngradedGroup => Hang::DowngradedGroup.into(),
+            ClusterCorrection::TasksSentOnce => Hang::TasksSentOnce.into(),
         }));
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name))).correcting(corrected)
     }

@@ -26,6 +26,8 @@ pub(super) fn transforms(
             .transpose()?;
         let count =
             sample_value(&table.members, &mut seed.stream(&format!("plan/client/{}/count", table.name)));
+        let of_consumer = table.client.member_config(&table.config);
+        let consumer_socket_timeout_ms = of_consumer.get("socket.timeout.ms").and_then(|ms| ms.parse().ok());
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let transactional_id = table.transactional_id(&name);
@@ -46,6 +48,7 @@ pub(super) fn transforms(
                     to: table.to.clone(),
                     keys: table.keys,
                     transactional_id,
+                    consumer_socket_timeout_ms,
                 }),
                 stream: None,
                 config: parse_configs(&table.name, config)?,

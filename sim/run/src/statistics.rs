@@ -273,6 +273,7 @@ impl RunStats {
             | HistoryEvent::GroupRevoked { .. }
             | HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::PositionDeferred { .. }
             | HistoryEvent::ProcessingFailed { .. }
             | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::Bootstrap { .. }

@@ -122,12 +122,18 @@ impl ClassicGroup {
         }
     }
 
-    /// Creates a classic group from a downgraded consumer group, in the given generation. It has no leader,
-    /// and no session timers run until [`ClassicGroup::activate`] is called.
-    pub fn from_consumer_group(id: Arc<str>, generation: i32, members: VecMap<Arc<str>, Member>) -> Self {
+    /// Creates a classic group from a downgraded consumer group, in the given generation. No session timers run until
+    /// [`ClassicGroup::rebalance_after_downgrade`] is called.
+    pub fn from_consumer_group(
+        id: Arc<str>,
+        generation: i32,
+        members: VecMap<Arc<str>, Member>,
+        leader: Option<Arc<str>>,
+    ) -> Self {
         let mut group = ClassicGroup::new(id);
         group.generation = generation;
         group.members = members;
+        group.leader = leader;
         group.protocol_type = Arc::from(CONSUMER);
         group.protocol = group.select_protocol();
         group
@@ -144,17 +150,18 @@ impl ClassicGroup {
         for member in &stored.members {
             group.members.insert(member.member_id.clone(), Member::from_stored(member, &protocol));
         }
-        group.activate(context);
+        group.activate(group.leader.is_none() || group.members.len() > context.max_size, context);
         group
     }
 
-    /// Starts a full session timeout for every member. A group that has members but no leader was downgraded
-    /// from the consumer protocol and has had no assignment since, so it starts a rebalance.
-    ///
-    /// Differs from Kafka (affects results): a group that was downgraded to the classic protocol always
-    /// rebalances. Kafka persists it with a leader, so a coordinator that takes over before the rebalance
-    /// completes loads it as stable, and the partitions of the last consumer-protocol member stay unassigned.
-    pub fn activate(&mut self, context: &mut GroupContext<'_>) {
+    /// Starts the session timers and the rebalance of a group that was downgraded. The rebalance is not persisted, so a
+    /// coordinator that takes over before it completes loads the group as stable, if it has a leader.
+    pub fn rebalance_after_downgrade(&mut self, context: &mut GroupContext<'_>) {
+        self.activate(true, context);
+    }
+
+    /// Starts a full session timeout for every member, and a rebalance if one is needed.
+    fn activate(&mut self, needs_rebalance: bool, context: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in &ids {
             self.reschedule_session_timeout(id, context);
@@ -163,7 +170,7 @@ impl ClassicGroup {
             return;
         }
         self.state = GroupState::Stable;
-        if self.leader.is_none() || ids.len() > context.max_size {
+        if needs_rebalance {
             let store = self.prepare_rebalance(context);
             crate::invariant!(
                 store == Persist::No,

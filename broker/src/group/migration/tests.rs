@@ -363,11 +363,7 @@ fn a_new_coordinator_continues_the_migration() {
     assert_eq!(harness.send_heartbeat(&heartbeat_request("c", 2, None)), Ok((2, Some(vec![1]))));
     harness.send_heartbeat(&heartbeat_request("c", LEAVE_EPOCH, None)).unwrap();
     harness.set_leadership(Some(4));
-    assert_eq!(
-        harness.heartbeat(&member, 2),
-        Err(ErrorCode::RebalanceInProgress),
-        "the remaining partitions must be reassigned"
-    );
+    assert_eq!(harness.heartbeat(&member, 2), Ok(()), "Kafka does not persist the rebalance of a downgrade");
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
     let names: Vec<Arc<str>> = harness.coordinator.groups.classic.keys().cloned().collect();
     assert_eq!(names, [Arc::from("g")]);

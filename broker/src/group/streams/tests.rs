@@ -160,11 +160,11 @@ fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
 }
 
 #[test]
-fn a_member_that_reports_other_tasks_is_sent_its_assignment_again() {
+fn a_member_that_reports_other_tasks_is_not_sent_its_assignment_again() {
     let mut app = App::counting(0);
     let both_tasks = assignment(&[0, 1], &[]);
     assert_eq!(app.epoch_and_tasks("a", 0, None), (2, Some(both_tasks.clone())));
-    assert_eq!(app.epoch_and_tasks("a", 2, Some(TaskAssignment::default())), (2, Some(both_tasks.clone())));
+    assert_eq!(app.epoch_and_tasks("a", 2, Some(TaskAssignment::default())), (2, None));
     assert_eq!(app.epoch_and_tasks("a", 2, Some(both_tasks)), (2, None));
 }
 

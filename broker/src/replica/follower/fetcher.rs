@@ -55,6 +55,8 @@ pub struct Fetcher {
     /// The partitions whose fetch offset or other parameters must be recomputed for the next Fetch request.
     changed: VecSet<PartitionKey>,
     paused: VecSet<(Instant, PartitionKey)>,
+    /// The partitions that a replication throttle has paused, each with the end of its pause.
+    throttled: VecMap<PartitionKey, Instant>,
     in_flight: Option<u64>,
     /// The position last requested for each partition in the session.
     requested: VecMap<PartitionKey, RequestedPosition>,
@@ -246,6 +248,19 @@ impl Fetcher {
         if let Some(state) = self.partitions.get_mut(&key) {
             state.pause = Pause::Until(at);
             self.paused.insert((at, key));
+            self.throttled.insert(key, at);
+        }
+    }
+
+    /// Ends the pauses that [`Fetcher::throttle`] has begun.
+    pub fn resume_throttled(&mut self) {
+        for (key, at) in std::mem::take(&mut self.throttled) {
+            if let Some(state) = self.partitions.get_mut(&key).filter(|state| state.pause == Pause::Until(at))
+            {
+                state.pause = Pause::None;
+                self.paused.remove(&(at, key));
+                self.mark_changed(key);
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::collections::VecMap;
 use crate::config::ThrottleSide;
-use crate::defects::Defect;
+use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId};
 use crate::io::Listener;
 use crate::replica::follower::{Fetcher, ReplicationOutcome, RequestedPosition, process_partition_data};
@@ -11,7 +11,7 @@ use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::remote::RemoteStart;
 use crate::replica::session::is_reported_epoch;
 use crate::replica::{PartitionKey, Scope};
-use crate::rpc::{Call, CallResult, Caller, Outbox};
+use crate::rpc::{Call, CallResult, Caller, Outbox, Outgoing};
 use crate::time::{Duration, Instant};
 use crate::trace::{FetchSessionPartition, Observation};
 use crate::wire::messages::fetch_request::{FetchPartition, ReplicaState};
@@ -28,9 +28,17 @@ pub(in crate::replica) struct ReplicaFetcherManager {
     remote_starts: Vec<(NodeId, RequestedPosition, RemoteStart)>,
     /// Whether partitions are only removed from fetchers, and no longer added.
     pub is_draining: bool,
+    /// Whether the connection of a removed fetcher stays open, which the known bug R16 needs.
+    keeps_connections: bool,
 }
 
 impl ReplicaFetcherManager {
+    /// Creates a manager without fetchers.
+    pub fn new(defects: &DefectSet) -> Self {
+        let keeps_connections = defects.has(Defect::StaleFetchResponse);
+        ReplicaFetcherManager { keeps_connections, ..ReplicaFetcherManager::default() }
+    }
+
     /// Returns the highest lag of any fetched partition, in records.
     pub fn max_lag(&self) -> i64 {
         self.by_leader.values().map(Fetcher::max_lag).max().unwrap_or(0)
@@ -44,8 +52,9 @@ impl ReplicaFetcherManager {
     /// Assigns the partition to the fetcher for `source` in this leader epoch, or stops fetching it if
     /// `source` is `None` (P-17).
     ///
-    /// A fetcher without partitions is removed, and its outstanding response is ignored. A fetcher whose
-    /// partition is re-added in a new epoch is kept, so it still has at most one fetch in flight.
+    /// A fetcher without partitions is removed, and its connection is closed
+    /// (`AbstractFetcherManager.shutdownIdleFetcherThreads`). A fetcher whose partition
+    /// is re-added in a new epoch is kept, so it still has at most one fetch in flight.
     pub fn fetch_from(
         &mut self,
         key: PartitionKey,
@@ -62,7 +71,12 @@ impl ReplicaFetcherManager {
         if let Some(source) = source {
             self.by_leader.entry(source).or_default().add(key, leader_epoch);
         }
-        self.by_leader.retain(|_, fetcher| !fetcher.is_empty());
+        self.by_leader.retain(|leader, fetcher| {
+            if fetcher.is_empty() && !self.keeps_connections {
+                out.list.push(Outgoing::CloseChannel { caller: Caller::Fetcher, to: *leader });
+            }
+            !fetcher.is_empty()
+        });
         if was_fetched || source.is_some() {
             out.emit(Observation::FetcherChanged { log, leader_epoch, leader: source });
         }
@@ -108,6 +122,10 @@ impl ReplicaFetcherManager {
             |key: &PartitionKey| partitions.get(key).is_some_and(|partition| partition.log.awaits_flush());
         if fetcher.has_changed(awaits_flush) {
             return None;
+        }
+        // Each fetch checks the throttle again. Only a fetcher with nothing else to fetch waits for the backoff.
+        if !fetcher.session.is_idle() {
+            fetcher.resume_throttled();
         }
         for key in fetcher.take_changed(now) {
             apply_throttle(partitions, key, fetcher, now, out);
@@ -352,10 +370,8 @@ impl ReplicaFetcherManager {
     }
 }
 
-/// Pauses a lagging partition if `follower.replication.throttled.rate` is exceeded (KIP-73).
-///
-/// Differs from Kafka: a throttled follower pauses a partition for `replica.fetch.backoff.ms` even if other
-/// partitions are fetched meanwhile.
+/// Pauses a lagging partition if `follower.replication.throttled.rate` is exceeded (KIP-73,
+/// `RemoteLeaderEndPoint.buildFetch`).
 fn apply_throttle(
     partitions: &mut Partitions,
     key: PartitionKey,

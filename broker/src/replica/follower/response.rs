@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 
+use crate::defects::Hang;
 use crate::ids::{NO_EPOCH, Offset};
 use crate::io::Disk;
 use crate::log::{AppendError, LogError, PartitionLog, batches};
 use crate::replica::Scope;
 use crate::replica::partition::ReplicaSettings;
 use crate::rpc::Outbox;
-use crate::trace::TruncationReason;
+use crate::trace::{Observation, TruncationReason};
 use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_response::{EpochEndOffset, PartitionData};
 
@@ -24,7 +25,7 @@ pub enum ReplicationOutcome {
     Truncated,
     /// The fetch must be retried after a backoff.
     Backoff,
-    /// The leader epoch is fenced. Fetching resumes with a new one.
+    /// The leader epoch is fenced, or the partition has failed. Fetching resumes with a new leader epoch.
     Fenced,
     /// The disk failed.
     Failed(String),
@@ -55,10 +56,17 @@ pub fn process_partition_data(
     let records = response.records.clone().unwrap_or_default();
     let has_records = !records.is_empty();
     if has_records {
-        if let Err(error) =
-            maybe_reset_to_first_batch(log, &records, response.log_start_offset, scope.disk, scope.out)
-        {
-            return ReplicationOutcome::Failed(error.to_string());
+        if let Some(base_offset) = batch_around_log_end(log, &records, response.log_start_offset) {
+            // A log that is empty restarts at the batch's base offset, and adopts the leader's log start offset
+            // afterwards. Source: `Partition.appendRecordsToFollowerOrFutureReplica`.
+            let is_empty = log.log_start_offset() == log.log_end_offset();
+            if !is_empty && !rules.defects.corrects(Hang::FollowerInsideBatch) {
+                scope.out.emit(Observation::FollowerStopped { log: log.id().clone() });
+                return ReplicationOutcome::Fenced;
+            }
+            if let Err(error) = log.truncate_fully_and_start_at(base_offset, scope.disk, scope.out) {
+                return ReplicationOutcome::Failed(error.to_string());
+            }
         }
         match log.append_as_follower(records, scope.now, scope.disk, scope.out) {
             Ok(_) => {}
@@ -75,26 +83,15 @@ pub fn process_partition_data(
     ReplicationOutcome::Progress { has_records }
 }
 
-/// Handles a leader whose log start offset lies inside a batch, which is fetched whole (KIP-107). A log that
-/// is empty at that offset is reset to the batch's base offset, and adopts the leader's log start offset
-/// afterwards. Source: `Partition.appendRecordsToFollowerOrFutureReplica`.
-///
-/// Differs from Kafka (affects results): if the leader's log starts inside a batch, a follower that holds
-/// only records the leader has deleted resets its log, because it could never append that batch.
-fn maybe_reset_to_first_batch(
-    log: &mut PartitionLog,
-    records: &Bytes,
-    leader_start: Offset,
-    disk: &mut dyn Disk,
-    out: &mut Outbox,
-) -> Result<(), LogError> {
+/// Returns the base offset of the first fetched batch, if this log ends inside it and has no record that the leader
+/// still has. A leader's log start offset can lie inside a batch, which is fetched whole (KIP-107).
+fn batch_around_log_end(log: &PartitionLog, records: &Bytes, leader_start: Offset) -> Option<Offset> {
     let end = log.log_end_offset();
     if log.log_start_offset().max(leader_start) < end {
-        return Ok(());
+        return None;
     }
-    let Some(Ok(first)) = batches(records.clone()).next() else { return Ok(()) };
-    let is_within = first.header.base_offset < end && end <= first.header.last_offset();
-    if is_within { log.truncate_fully_and_start_at(first.header.base_offset, disk, out) } else { Ok(()) }
+    let first = batches(records.clone()).next()?.ok()?.header;
+    (first.base_offset < end && end <= first.last_offset()).then_some(first.base_offset)
 }
 
 /// Truncates the log to the last offset at which it may match the leader's (KIP-101, KIP-279). If this log
@@ -115,9 +112,9 @@ fn truncate_diverged(
     log.truncate_to(to.min(log_end), TruncationReason::DivergingEpoch, disk, out)
 }
 
-/// Handles OFFSET_OUT_OF_RANGE. Resets the log to the leader's log start offset if that is beyond this log's
-/// end, or if this log is empty (the leader's log may end lower after an unclean election). Otherwise backs
-/// off without truncating, until the leader's state changes or an operator intervenes.
+/// Handles OFFSET_OUT_OF_RANGE. Truncates the log to the leader's log end offset if it is longer, and resets it to
+/// the leader's log start offset if that is beyond its end. Otherwise the same fetch is repeated. Source:
+/// `AbstractFetcherThread.fetchOffsetAndTruncate`.
 fn handle_out_of_range(
     log: &mut PartitionLog,
     response: &PartitionData,
@@ -127,12 +124,15 @@ fn handle_out_of_range(
 ) -> ReplicationOutcome {
     let start = log.log_start_offset();
     let end = log.log_end_offset();
+    let leader_end = response.diverging_epoch.end_offset;
     let done = if response.log_start_offset > end || (start == end && response.log_start_offset >= 0) {
         log.truncate_fully_and_start_at(response.log_start_offset, disk, out)
-    } else if rules.records_epoch_at_election() {
-        return ReplicationOutcome::Backoff;
-    } else {
+    } else if !rules.records_epoch_at_election() {
         log.truncate_to(log.high_watermark(), TruncationReason::HighWatermark, disk, out)
+    } else if (0..end).contains(&leader_end) {
+        log.truncate_to(leader_end, TruncationReason::DivergingEpoch, disk, out)
+    } else {
+        return ReplicationOutcome::Backoff;
     };
     match done {
         Ok(()) => ReplicationOutcome::Truncated,

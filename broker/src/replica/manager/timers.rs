@@ -36,9 +36,6 @@ pub(super) enum Timer {
 }
 
 /// Returns the first run of each periodic task of a broker that boots at `now`.
-///
-/// Differs from Kafka: the first retention check after a restart comes after at most
-/// `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
 pub(super) fn periodic_tasks(node: &NodeConfig, now: Instant) -> TimerQueue<Timer> {
     let config = &node.broker;
     let mut timers = TimerQueue::default();
@@ -66,7 +63,12 @@ pub(super) fn periodic_tasks(node: &NodeConfig, now: Instant) -> TimerQueue<Time
         timers.schedule(Timer::Flush, flush.unwrap_or(now + config.initial_task_delay));
     }
     let retention = node.timing.in_startup(Periodic::Retention, config.retention_check_interval, now);
-    let delay = config.retention_check_interval.min(config.initial_task_delay);
+    // A run begins in a cluster that has been up for a while, so only a restart waits for the whole delay.
+    let delay = if node.is_restart {
+        config.initial_task_delay
+    } else {
+        config.initial_task_delay.min(config.retention_check_interval)
+    };
     timers.schedule(Timer::Retention, retention.unwrap_or(now + delay));
     timers
 }

@@ -48,7 +48,7 @@ pub(super) fn retained_from(remote: RemoteLog<'_>, now: Instant) -> Offset {
     let sizes = sizes(remote, &valid);
     let is_expired = |segment: &&&Arc<RemoteSegment>| {
         let age_ms = settings.wall_clock_ms(now).saturating_sub(segment.max_timestamp);
-        let rest = sizes.iter().filter(|(start, _)| *start >= segment.offsets.end).map(|(_, bytes)| bytes);
+        let rest = sizes.iter().filter(|(start, _)| *start > segment.offsets.start).map(|(_, bytes)| bytes);
         let is_excess = u64::try_from(settings.retention_bytes).is_ok_and(|limit| rest.sum::<u64>() >= limit);
         settings.cleanup_policy.deletes
             && segment.offsets.end <= log.high_watermark()
@@ -62,18 +62,14 @@ pub(super) fn retained_from(remote: RemoteLog<'_>, now: Instant) -> Offset {
 }
 
 /// Returns the first offset and size of each segment that counts for `retention.bytes`: the valid remote ones, and
-/// the local ones above them.
-///
-/// Differs from Kafka: of two remote segments that overlap, only the first counts towards `retention.bytes`.
+/// the local ones above them. Remote segments that overlap all count (`RemoteLogManager.buildRetentionSizeData`).
 fn sizes(RemoteLog { log, segments }: RemoteLog<'_>, valid: &[&Arc<RemoteSegment>]) -> Vec<(Offset, u64)> {
     let mut sizes = Vec::new();
     let mut end = 0;
     let defects = &log.settings().defects;
     for segment in valid {
-        if segment.offsets.start >= end {
-            sizes.push((segment.offsets.start, segment.bytes));
-            end = segment.offsets.end;
-        }
+        sizes.push((segment.offsets.start, segment.bytes));
+        end = end.max(segment.offsets.end);
     }
     if defects.has(Defect::UnfinishedUploadsCounted) {
         let unfinished = segments.listed().filter(|(_, state)| *state != SegmentState::CopyFinished);

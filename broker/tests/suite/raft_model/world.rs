@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use kafkasim_broker::config::NodeConfig;
-use kafkasim_broker::defects::{Defect, DefectSet};
+use kafkasim_broker::defects::{Defect, DefectSet, Hang};
 use kafkasim_broker::ids::Uuid;
 use kafkasim_broker::ids::{NodeId, Offset};
 use kafkasim_broker::io::Disk;
@@ -51,7 +51,8 @@ impl World {
     /// Boots the voters and observers, and `spares` controllers that are not voters until they are added.
     pub fn with_spares(voters: i32, observers: i32, spares: i32, defects: &[Defect]) -> World {
         let ids: Vec<NodeId> = (1..=voters).map(NodeId).collect();
-        let defects = DefectSet::of(defects.iter().copied());
+        // The model requires a leader in the end, which Kafka's own rule for a removed voter does not ensure.
+        let defects = DefectSet::of(defects.iter().copied()).correcting([Hang::RemovedVoter.into()]);
         let hosts = (1..=voters + observers + spares).map(NodeId).map(|node| {
             let is_spare = node.0 > voters + observers;
             let config = quorum_config(node, &ids);

@@ -11,9 +11,9 @@ use kafkasim_broker::wire::{ErrorCode, Request, Response};
 
 pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
     match effect {
-        Outgoing::CloseChannel { .. } | Outgoing::Effect(_) => unreachable!("only a control plane does that"),
+        Outgoing::Effect(_) => unreachable!("only a control plane does that"),
         Outgoing::CreateRemoteMetadataTopic => unreachable!("only tiered storage does that"),
-        Outgoing::RemoveFile { .. } => None,
+        Outgoing::CloseChannel { .. } | Outgoing::RemoveFile { .. } => None,
         Outgoing::CreateShareTopic { .. } => unreachable!("only share groups do that"),
         Outgoing::Reply { to, response } => Some(reply(to, response, image)),
         Outgoing::ReplyEncoded { to, body } => {

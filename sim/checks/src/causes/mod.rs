@@ -24,6 +24,7 @@ pub mod detector;
 pub mod disk_damaged;
 pub mod external;
 pub mod false_duplicate;
+pub mod kafka_hang;
 pub mod label;
 pub mod lost_state;
 pub mod marker_skipped;
@@ -54,7 +55,7 @@ pub mod unknown;
 pub mod weak_ack;
 pub mod write_wait;
 
-use broker::defects::TieringDefect;
+use broker::defects::{Hang, TieringDefect};
 use plan::history::Acks;
 use plan::trace::TraceEvent;
 use reports::model::{CauseKind, WaitReason};
@@ -97,6 +98,7 @@ causes! {
     Mirror(mirror::MirrorCause),
     PartialMetadata(partial_metadata::PartialTopic),
     MarkerSkipped(marker_skipped::SkippedMarker),
+    KafkaHang(Hang),
     ShareGroup(shares::ShareCause),
     Tiering(TieringDefect),
     SegmentsLost(tiered::LostSegments),
@@ -108,6 +110,7 @@ causes! {
 detectors! {
     leaderless_partitions: no_eligible_leader::LeaderlessPartitions,
     skipped_markers: marker_skipped::SkippedMarkers,
+    hangs: kafka_hang::Hangs,
     lost_state: lost_state::LostState,
     shares: shares::Shares,
     weak_acks: weak_ack::WeakAcks,

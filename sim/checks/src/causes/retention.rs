@@ -102,7 +102,10 @@ fn size_retention_limit(
     let chain = &log.replica(host)?.chain;
     let retention_bytes = retention(log, host, model, |config| config.retention_bytes)?;
     let batches = || log.batches(chain, from..chain.end());
-    let mut left: i64 = batches().map(|batch| i64::from(batch.bytes)).sum();
+    // Remote segments that overlap all count (`RemoteLogManager.buildRetentionSizeData`).
+    let repeated =
+        log.uploaded_twice(chain, from).into_iter().flat_map(|offsets| log.batches(chain, offsets));
+    let mut left: i64 = batches().chain(repeated).map(|batch| i64::from(batch.bytes)).sum();
     let surplus = batches().take_while(|batch| {
         left -= i64::from(batch.bytes);
         left >= retention_bytes

@@ -68,6 +68,8 @@ pub struct Sequences {
     /// The first and last record in flight when a fault held a Produce request, or after one may have timed out. It can
     /// arrive after its retry.
     held: BTreeSet<(TopicPartition, Value, Value)>,
+    /// The event at which each replica has last rebuilt its producer state, by log and host.
+    rebuilt: BTreeMap<(usize, HostId), u64>,
 }
 
 /// Records that `cause` may duplicate or reorder the records that the idempotent producer on `host` has in
@@ -107,26 +109,16 @@ fn reset_after(cause: &Cause) -> Cause {
 }
 
 /// Labels the records in flight of a producer whose first batch in the leader's log does not have sequence 0
-/// (KAFKA-14312). A transactional producer can do that only after records were deleted from the partition.
+/// (KAFKA-14312).
 fn on_first_batch_overtaken(
     log: usize,
-    leader: HostId,
     owners: &VecSet<HostId>,
     observed: Observed<'_>,
     labels: &mut Labels,
 ) {
-    let model = observed.model;
-    let has_deletions = model.log(log).replica(leader).is_some_and(|replica| replica.start > 0);
-    let is_transactional = |host: HostId| {
-        model
-            .config()
-            .producers
-            .iter()
-            .any(|producer| producer.host == host && producer.transactional_id.is_some())
-    };
-    for &host in owners.iter().filter(|host| has_deletions || !is_transactional(**host)) {
+    for &host in owners {
         let cause = Cause::SequenceReset(ResetTrigger::FirstBatchOvertaken);
-        label_in_flight(cause, host, &model.log(log).id.partition, None, observed, labels);
+        label_in_flight(cause, host, &observed.model.log(log).id.partition, None, observed, labels);
     }
 }
 
@@ -152,7 +144,12 @@ impl Detector for Sequences {
             (EventData::Client(HistoryEvent::ProducerIdAssigned { producer_id }), _) => {
                 self.owners.entry(*producer_id).or_default().insert(host);
             }
-            (EventData::Node(_), Some(log)) => on_records_removed(log, observed, labels),
+            (EventData::Node(observation), Some(log)) => {
+                if matches!(observation, Observation::LogOpened { .. } | Observation::Truncated { .. }) {
+                    self.rebuilt.insert((log, host), event.event);
+                }
+                on_records_removed(log, observed, labels);
+            }
             (EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
                 if let Some(cause) = self.reset_cause(partition, *first, *identity, *by, observed, labels) {
                     label_in_flight(cause, host, partition, Some(*first), observed, labels);
@@ -211,7 +208,7 @@ impl Sequences {
             appended.offset < batch.base_offset && epoch == Some(appended.epoch)
         };
         if batch.base_sequence > 0 && !recent.iter().rev().any(|earlier| is_in_log(&earlier)) {
-            on_first_batch_overtaken(log, host, owners, observed, labels);
+            on_first_batch_overtaken(log, owners, observed, labels);
         }
         let has_old = recent.iter().any(|earlier| model.may_have_expired(host, earlier.max_timestamp));
         if has_old
@@ -283,13 +280,21 @@ impl Sequences {
             Some(Cause::SequenceReset(ResetTrigger::StaleLeader))
         } else if self.has_expired(log, identity, model.host_of(by)?, model) {
             Some(producer_expired(model))
+        } else if self.is_evicted(log, identity) {
+            Some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+        } else if self.is_missing_from_snapshot(log, identity, model.host_of(by)?) {
+            Some(Cause::SequenceReset(ResetTrigger::Snapshot))
         } else {
-            if self.is_evicted(log, identity) {
-                Some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
-            } else {
-                None
-            }
+            None
         }
+    }
+
+    /// Returns whether a broker has rebuilt its producer state after this batch and a later one were appended. A
+    /// snapshot has only the last batch of each producer (`ProducerStateManager.writeSnapshot`).
+    fn is_missing_from_snapshot(&self, log: usize, identity: BatchIdentity, broker: HostId) -> bool {
+        let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
+        let next = recent.skip_while(|batch| batch.identity != identity).nth(1);
+        next.zip(self.rebuilt.get(&(log, broker))).is_some_and(|(next, rebuilt)| next.event < *rebuilt)
     }
 
     /// Returns whether a broker may have expired the producer after this batch, possibly while it was a follower.
@@ -387,6 +392,8 @@ pub enum ResetTrigger {
     TooManyInFlight,
     /// A leader without a batch of the producer accepted a later one before the first (KAFKA-14312).
     FirstBatchOvertaken,
+    /// A leader had loaded its producer state from a snapshot, which has only the last batch of each producer.
+    Snapshot,
     /// Compaction removed the producer's batches, so a broker no longer knew its sequence numbers.
     Compaction,
     /// Another cause removed or failed an earlier batch.
@@ -400,7 +407,7 @@ impl Behaviour for ResetTrigger {
         kind: CauseKind::SequenceReset,
         recorded_when: "An idempotent producer has to renumber batches, or a leader cannot recognise a \
                 retry: after a rejection by a stale leader, more than five batches in flight to two \
-                leaders, or an earlier batch that failed, was lost, deleted or compacted. Also when a \
+                leaders, a restart that leaves only the last batch known, or an earlier batch that failed, was lost, deleted or compacted. Also when a \
                 leader that has no batch of a producer accepts a sequence other than 0, a defect of Kafka 4.4.0.",
         source: "KIP-360, KAFKA-14397, KAFKA-14312",
     }];
@@ -416,6 +423,7 @@ impl Behaviour for ResetTrigger {
             }
             ResetTrigger::TooManyInFlight => "more than five batches were in flight to an old and a new leader, and the producer reset its sequences".to_owned(),
             ResetTrigger::FirstBatchOvertaken => "a leader accepted a later batch before the producer's first one (KAFKA-14312)".to_owned(),
+            ResetTrigger::Snapshot => "after a restart or a truncation the leader knew only the producer's last batch, and the producer reset its sequences".to_owned(),
             ResetTrigger::Compaction => "cleanup.policy=compact".to_owned(),
             ResetTrigger::External => "an idempotent producer sent failed records again under new sequence numbers".to_owned(),
             ResetTrigger::After(cause) => match &**cause {

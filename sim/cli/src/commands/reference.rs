@@ -444,6 +444,35 @@ is 0 for a static quorum. [facts.tsv](../../broker/src/release/facts.tsv) also h
 The last rows are the known bugs of each release. To simulate one, add its id to the scenario: `defects = [\"G12\"]`.
 ";
 
+/// The name of each hang in `corrected`, the feature that a release needs in order to have it, and its effect.
+const HANGS: [(&str, Option<&str>, &str); 5] = [
+    (
+        "follower-inside-batch",
+        None,
+        "a follower whose log ends inside the leader's first batch stops fetching",
+    ),
+    (
+        "replaced-reassignment",
+        None,
+        "a reassignment that removes a replica which the one before it adds never completes",
+    ),
+    (
+        "removed-voter",
+        Some("kraft.version"),
+        "if one of two voters removes itself and loses its leadership before the other has that record, no leader is elected",
+    ),
+    (
+        "downgraded-group",
+        Some("group.version"),
+        "a new coordinator does not rebalance a group that has just been downgraded to the classic protocol",
+    ),
+    (
+        "tasks-sent-once",
+        Some("streams.version"),
+        "a member of a streams group that misses its tasks is not sent them again",
+    ),
+];
+
 fn releases() -> String {
     let row = |title: &str, cell: &dyn Fn(Release) -> String| {
         format!("| {title} | {} |\n", Release::all().map(cell).collect::<Vec<_>>().join(" | "))
@@ -484,6 +513,12 @@ fn releases() -> String {
         "bug KAFKA-14312: a leader accepts a producer's later batch first, and refuses the earlier one until it expires; simulated, unless `corrected` has `first-batch-overtaken`",
         |_| true,
     );
+    for (name, feature, effect) in HANGS {
+        let title = format!("hang {}: {effect}; simulated, with the cause `kafka-hang`", code(name));
+        let has_feature =
+            |release: Release| feature.is_none_or(|name| release.supported_levels(name).max > 0);
+        page += &row(&title, &|release| if has_feature(release) { "yes" } else { "no" }.to_owned());
+    }
     for bug in KNOWN_BUGS {
         let title = format!("bug {} ({}): {}", code(bug.defect.id()), bug.issue, bug.effect);
         page += &row(&title, &|release| if release.has_bug(bug) { "yes" } else { "no" }.to_owned());

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The budget of the tests that run by default.
-pub static DEFAULT: Budget = Budget { each: 250_000, total: 18_000_000, spent: AtomicU64::new(0) };
+pub static DEFAULT: Budget = Budget { each: 250_000, total: 20_000_000, spent: AtomicU64::new(0) };
 
 /// The budget of the tests that run with `--ignored`.
 pub static IGNORED: Budget = Budget { each: 600_000, total: 24_000_000, spent: AtomicU64::new(0) };

@@ -23,6 +23,7 @@ use broker::time::Instant;
 use broker::trace::Observation;
 use checks::Measurements;
 use checks::causes::Observed;
+use checks::causes::kafka_hang::Hangs;
 use checks::measure::Meter;
 use checks::measure::readers::{self, Readers, Stalled};
 use plan::trace::EventData;
@@ -39,6 +40,7 @@ pub(super) struct WaitReasons {
     pub unanswered: Unanswered,
     readers: Vec<Reader>,
     sampled_at: Instant,
+    hangs: Hangs,
 }
 
 impl WaitReasons {
@@ -64,17 +66,20 @@ impl WaitReasons {
     }
 
     /// Processes one event.
-    pub fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, meter: &Meter) {
+    pub fn observe(&mut self, observed: Observed<'_>, meter: &Meter) {
+        let Observed { event, model, .. } = observed;
         let Readers { all, indexes, sampled_at, .. } = &meter.readers;
         self.add_readers(&meter.readers);
         if *sampled_at > self.sampled_at {
             let elapsed = *sampled_at - std::mem::replace(&mut self.sampled_at, *sampled_at);
             for (reader, progress) in self.readers.iter_mut().zip(all) {
                 if !reader.planned.hosts.is_empty() {
+                    reader.hang = reader.planned.group.as_ref().and_then(|group| self.hangs.of_group(group));
                     reader.sample(progress, elapsed, &meter.commit_times, model);
                 }
             }
         }
+        self.hangs.follow(observed);
         match (&event.data, event.host) {
             (EventData::Client(data), Some(host)) => {
                 if let Some(index) = indexes.get(&host) {

@@ -1,6 +1,7 @@
 //! What the members of one reader are doing, and the reasons for its stalls.
 
 use broker::collections::{VecMap, VecSet};
+use broker::defects::Hang;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::wire::ApiKey;
@@ -76,6 +77,8 @@ pub(super) struct Partition {
     /// Whether a new record of the last delivery has been processed.
     has_new_record: bool,
     pub is_left_paused: bool,
+    /// Whether the owner has no valid position until its next assignment.
+    pub awaits_rejoin: bool,
     /// The offset of a record whose processing always fails.
     pub failing: Option<Offset>,
     /// Whether that record has failed more than once. Until then, the group waits for whatever follows one failure.
@@ -114,6 +117,8 @@ impl Partition {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reader {
     pub planned: PlannedReader,
+    /// The hang of Kafka in which the group was at the last sample, if any.
+    pub hang: Option<Hang>,
     /// When the coordinator last removed a member whose session had expired.
     session_expired_at: Option<Instant>,
     /// The partitions, by the index of their log.
@@ -207,8 +212,13 @@ impl Reader {
             HistoryEvent::GroupAssigned { partitions, .. } => {
                 self.revoke(host, model);
                 for log in partitions.iter().filter_map(|partition| model.log_of(partition)) {
-                    self.partition(log).owner = Some(owner);
+                    let partition = self.partition(log);
+                    partition.owner = Some(owner);
+                    partition.awaits_rejoin = false;
                 }
+            }
+            HistoryEvent::PositionDeferred { partition } => {
+                self.named(partition, model)?.awaits_rejoin = true
             }
             HistoryEvent::GroupRevoked { .. } => self.revoke(host, model),
             HistoryEvent::Stream(StreamEvent::Opened { task }) => _ = self.restoring.insert((host, *task)),

@@ -1,6 +1,7 @@
 //! Determines why a reader does not advance in a partition.
 
 use broker::ids::Offset;
+use checks::causes::Behaviour;
 use checks::causes::write_wait::WriteWait;
 use checks::measure::readers::Cursor;
 use plan::HostId;
@@ -160,6 +161,9 @@ impl ReadState<'_> {
 
     /// Returns why no running member has the partition.
     fn without_owner(&self) -> Reason {
+        if let Some(hang) = self.reader.hang {
+            return Reason::new(WaitReason::KafkaHang, hang.text());
+        }
         let Some(owner) = self.partition.owner else { return WaitReason::Unassigned.into() };
         let is_static = self.reader.spec(self.model).is_some_and(|spec| spec.is_static);
         let name = self.model.name(owner.host);
@@ -202,6 +206,8 @@ impl ReadState<'_> {
                 WaitReason::LeftPaused,
                 "librdkafka keeps a partition paused across a rebalance",
             ))
+        } else if partition.awaits_rejoin && !is_in_round {
+            Some(WaitReason::Rejoining.into())
         } else if !is_in_round && reader.is_restoring(owner, &self.log().id.partition, model) {
             Some(WaitReason::Restoring.into())
         } else if reader.planned.is_transactional && self.lacks_transaction_coordinator(owner) {

@@ -20,7 +20,7 @@
 //! | `znodes.rs` | [`ZooKeeperShell`]: edits znodes for the operator |
 //!
 //! *Invariant:* no code here reads a clock, opens a socket or depends on the simulator. Deliberately absent:
-//! ApiVersions negotiation, and compression in the producer.
+//! the choice of versions by ApiVersions, and compression in the producer.
 
 mod admin;
 #[cfg(test)]

@@ -6,8 +6,10 @@
 //!
 //! After a response with a throttle time, no request goes to that node until the time has passed (KIP-219).
 //!
-//! Differs from Kafka: clients send no ApiVersions request, so a connection is ready one round trip earlier.
-//! Each request has a fixed version, which all brokers of a run support.
+//! A new connection is ready once the broker has answered ApiVersions, so a paused broker gets no other request.
+//!
+//! Differs from Kafka: clients ignore the content of the ApiVersions response. Each request has a fixed version,
+//! which all brokers of a run support.
 
 use std::collections::VecDeque;
 
@@ -16,6 +18,7 @@ use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::io::{Address, ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::wire::messages::ApiVersionsRequest;
 use broker::wire::{ApiKey, Request, Response, StrBytes, decode_response, encode_request, sent_version};
 use bytes::Bytes;
 use plan::config::Backoff;
@@ -33,6 +36,8 @@ use crate::host::Outputs;
 const ALL_DOWN_BACKOFF: Duration = Duration::from_millis(400);
 /// The number of failures after which librdkafka's default backoff reaches [`ALL_DOWN_BACKOFF`].
 const ALL_DOWN_FAILURES: u32 = 3;
+/// librdkafka's default `api.version.request.timeout.ms`.
+const LIBRDKAFKA_API_VERSIONS_TIMEOUT: Duration = Duration::from_secs(10);
 /// The shortest wait for a broker that is reported: far above a default `fetch.max.wait.ms`. Source: ours.
 const LONG_WAIT: Duration = Duration::from_secs(5);
 
@@ -51,6 +56,13 @@ pub struct NetworkSettings {
     pub max_in_flight: usize,
     /// Whether the client is librdkafka, which hardly backs off while it has no connection at all.
     pub is_librdkafka: bool,
+}
+
+impl NetworkSettings {
+    /// Returns how long a new connection waits for the response to ApiVersions.
+    fn api_versions_timeout(&self) -> Duration {
+        if self.is_librdkafka { LIBRDKAFKA_API_VERSIONS_TIMEOUT } else { self.request_timeout }
+    }
 }
 
 /// The reason why a request got no response. The broker may or may not have executed it.
@@ -100,7 +112,19 @@ struct InFlight<T> {
 enum State {
     Down { retry_at: Instant },
     Connecting { connection: ConnectionId, deadline: Instant },
+    CheckingApiVersions { connection: ConnectionId, deadline: Instant },
     Up { connection: ConnectionId },
+}
+
+impl State {
+    fn connection(&self) -> Option<ConnectionId> {
+        match *self {
+            State::Down { .. } => None,
+            State::Connecting { connection, .. }
+            | State::CheckingApiVersions { connection, .. }
+            | State::Up { connection } => Some(connection),
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -249,7 +273,7 @@ impl<T> Network<T> {
         let peer = self.peers.get_or_insert_with(&node, Peer::unused);
         match peer.state {
             State::Up { .. } => peer.can_send_more(self.settings.max_in_flight, now),
-            State::Connecting { .. } => false,
+            State::Connecting { .. } | State::CheckingApiVersions { .. } => false,
             State::Down { retry_at } if retry_at > now => {
                 peer.is_wanted = true;
                 false
@@ -356,12 +380,7 @@ impl<T> Network<T> {
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<NetworkEvent<T>> {
         let mut events = Vec::new();
         match input {
-            Input::ConnectionOpened { connection } => {
-                if let Some(peer) = self.peer_of(connection) {
-                    peer.state = State::Up { connection };
-                    peer.failures = 0;
-                }
-            }
+            Input::ConnectionOpened { connection } => self.check_api_versions(connection, now, out),
             Input::ConnectionClosed { connection } => {
                 if let Some(&node) = self.by_connection.get(&connection) {
                     out.history.extend(self.long_wait(node, now).map(HistoryEvent::Unanswered));
@@ -383,11 +402,24 @@ impl<T> Network<T> {
         events
     }
 
+    /// Sends the first request of a connection that has been established.
+    fn check_api_versions(&mut self, connection: ConnectionId, now: Instant, out: &mut Outputs) {
+        let deadline = now + self.settings.api_versions_timeout();
+        let Some(peer) = self.peer_of(connection) else { return };
+        peer.state = State::CheckingApiVersions { connection, deadline };
+        let frame = encode_request(&ApiVersionsRequest::default().into(), 0, 0, &self.client_id)
+            .expect("version 0 of ApiVersions has no fields");
+        out.effects.push(Effect::Send { connection, frame });
+    }
+
     /// Returns the oldest request to a node, or the attempt to connect, if that has taken long.
     fn long_wait(&self, node: NodeId, now: Instant) -> Option<UnansweredRequest> {
         let peer = self.peers.get(&node)?;
         let (api_key, timeout, deadline) = match (&peer.state, peer.in_flight.front()) {
             (State::Connecting { deadline, .. }, _) => (None, peer.setup_timeout(&self.settings), *deadline),
+            (State::CheckingApiVersions { deadline, .. }, _) => {
+                (Some(ApiKey::ApiVersions), self.settings.api_versions_timeout(), *deadline)
+            }
             (_, Some(request)) => (Some(request.api_key), request.timeout, request.deadline),
             _ => return None,
         };
@@ -418,6 +450,11 @@ impl<T> Network<T> {
             out.history.push(HistoryEvent::Unanswered(wait));
         }
         let Some(peer) = self.peers.get_mut(&node) else { return };
+        if let State::CheckingApiVersions { connection, .. } = peer.state {
+            peer.state = State::Up { connection };
+            peer.failures = 0;
+            return;
+        }
         let Some(request) = peer.in_flight.pop_front() else {
             return self.disconnect(node, RequestFailure::Malformed, now, out, events);
         };
@@ -448,7 +485,9 @@ impl<T> Network<T> {
             peer.throttled_until = peer.throttled_until.filter(|until| *until > now);
             match peer.state {
                 State::Down { retry_at } if retry_at <= now => peer.is_wanted = false,
-                State::Connecting { deadline, .. } if deadline <= now => {
+                State::Connecting { deadline, .. } | State::CheckingApiVersions { deadline, .. }
+                    if deadline <= now =>
+                {
                     self.disconnect(node, RequestFailure::Disconnected, now, out, events);
                 }
                 State::Up { .. } if peer.closing_since.is_some() => {
@@ -470,9 +509,7 @@ impl<T> Network<T> {
         out: &mut Outputs,
         events: &mut Vec<NetworkEvent<T>>,
     ) {
-        if let Some(peer) = self.peers.get(&node)
-            && let State::Up { connection } | State::Connecting { connection, .. } = peer.state
-        {
+        if let Some(connection) = self.peers.get(&node).and_then(|peer| peer.state.connection()) {
             out.effects.push(Effect::Close { connection });
         }
         out.history.extend(self.long_wait(node, now).map(HistoryEvent::Unanswered));
@@ -487,10 +524,10 @@ impl<T> Network<T> {
         events: &mut Vec<NetworkEvent<T>>,
     ) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
-        let (State::Up { connection } | State::Connecting { connection, .. }) = peer.state else { return };
+        let Some(connection) = peer.state.connection() else { return };
         self.by_connection.remove(&connection);
         peer.failures = peer.failures.saturating_add(1);
-        let was_open = matches!(peer.state, State::Up { .. });
+        let was_open = !matches!(peer.state, State::Connecting { .. });
         peer.failed_connects = if was_open { 0 } else { peer.failed_connects.saturating_add(1) };
         let retry_at = now + self.settings.reconnect.after(peer.failures, &mut self.rng);
         peer.state = State::Down { retry_at };
@@ -523,7 +560,9 @@ impl<T> Network<T> {
             let peer_deadline = match peer.state {
                 State::Down { retry_at } if peer.is_wanted => Some(retry_at),
                 State::Down { .. } => None,
-                State::Connecting { deadline, .. } => Some(deadline),
+                State::Connecting { deadline, .. } | State::CheckingApiVersions { deadline, .. } => {
+                    Some(deadline)
+                }
                 State::Up { .. } => peer.closing_since.or(earliest(peer.deadline(), peer.throttled_until)),
             };
             earliest(soonest, peer_deadline)
@@ -557,11 +596,15 @@ impl<T> Network<T> {
             }
             let peer = self.peers.get(&node).unwrap_or(&unused);
             let rank = match peer.state {
+                // A JoinGroup can take minutes, and a real client sends it on a connection of its own.
+                State::Up { .. } if peer.in_flight.iter().any(|sent| sent.api_key == ApiKey::JoinGroup) => {
+                    (4, 0)
+                }
                 State::Up { .. } if peer.can_send_more(self.settings.max_in_flight, now) => {
                     (0, peer.in_flight.len())
                 }
                 State::Up { .. } => continue,
-                State::Connecting { .. } => (1, 0),
+                State::Connecting { .. } | State::CheckingApiVersions { .. } => (1, 0),
                 State::Down { retry_at } if retry_at <= now => (2, 0),
                 State::Down { .. } => (3, 0),
             };

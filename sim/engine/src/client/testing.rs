@@ -179,7 +179,11 @@ impl<C: Client> FakeCluster<C> {
                 Effect::Send { connection, frame } => {
                     let (head, request) = decode_request(frame).unwrap();
                     let broker = self.connections[&connection];
-                    self.receive(ReceivedRequest { connection, broker, head, request });
+                    if matches!(request, Request::ApiVersions(_)) {
+                        self.input(Input::FrameReceived { connection, frame: bytes::Bytes::new() });
+                    } else {
+                        self.receive(ReceivedRequest { connection, broker, head, request });
+                    }
                 }
                 Effect::Observe(_) => {}
                 Effect::Halt { reason } => self.exit = Some(reason.to_string()),

@@ -311,7 +311,13 @@ mod tests {
         assert_eq!(reason(&copy), None, "it has no transactions");
         let to = "out".to_owned();
         let transactional_id = "copy-0".to_owned();
-        copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
+        copy.transform = Some(PlannedTransform {
+            keys: None,
+            number: 0,
+            to,
+            transactional_id,
+            consumer_socket_timeout_ms: None,
+        });
         let wanted = "transaction.timeout.ms=60000 is above transaction.max.timeout.ms=10000";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
         copy.config = copy.config.with("transaction.timeout.ms", "10000").unwrap();
@@ -327,7 +333,13 @@ mod tests {
         assert_eq!(reason(&copy), None, "it has no transactions");
         let to = "out".to_owned();
         let transactional_id = "copy-0".to_owned();
-        copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
+        copy.transform = Some(PlannedTransform {
+            keys: None,
+            number: 0,
+            to,
+            transactional_id,
+            consumer_socket_timeout_ms: None,
+        });
         let wanted = "transaction.timeout.ms=60000 is less than the processing time per poll (90s)";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
         let with = |name: &str, value: &str| {

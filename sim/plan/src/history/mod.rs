@@ -20,7 +20,7 @@
 //! | [`HistoryEvent::EndOffset`] | ok: the client looked up a partition's end offset |
 //! | [`HistoryEvent::TopicFound`] | the client learned a topic's id |
 //! | [`HistoryEvent::TopicReplaced`] | the client learned that a topic was re-created |
-//! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | changes to what a group member may read |
+//! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`], [`HistoryEvent::PositionDeferred`] | changes to what a group member may read |
 //! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: a group's committed offsets |
 //! | [`HistoryEvent::CommitFailed`] | fail: an offset commit that the client does not retry |
 //! | [`HistoryEvent::AutoCommitStarted`] | invoke: a member commits its positions |
@@ -311,6 +311,8 @@ pub enum HistoryEvent {
     /// A partition that the member had paused was reassigned to it and is still paused, unknown to the
     /// application.
     LeftPaused { partition: TopicPartition },
+    /// The member's position needs the partition's leader, which the member asks only when it has rejoined its group.
+    PositionDeferred { partition: TopicPartition },
     /// The client received confirmation that these offsets are committed for the group.
     OffsetsCommitted { group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
     /// The coordinator `by` returned these committed offsets for an OffsetFetch sent at `sent_at`; `None`:

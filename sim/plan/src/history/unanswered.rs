@@ -25,13 +25,9 @@ impl UnansweredRequest {
         match self.api_key {
             None => "socket.connection.setup.timeout.ms",
             Some(ApiKey::JoinGroup) => "max.poll.interval.ms",
-            _ => {
-                if self.is_librdkafka {
-                    "socket.timeout.ms"
-                } else {
-                    "request.timeout.ms"
-                }
-            }
+            Some(ApiKey::ApiVersions) if self.is_librdkafka => "api.version.request.timeout.ms",
+            Some(_) if self.is_librdkafka => "socket.timeout.ms",
+            Some(_) => "request.timeout.ms",
         }
     }
 }

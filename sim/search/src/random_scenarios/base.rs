@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION};
 use broker::release::{Coordination, Release};
 use reports::model::CauseKind;
-use scenarios::model::CORRECTIONS;
+use scenarios::model::{CLUSTER_CORRECTIONS, CORRECTIONS};
 
 use super::features::Features;
 use super::rng::SimRng;
@@ -186,7 +186,7 @@ impl BaseScenario {
             self.add(&format!("release = '{}'", has.release), rng);
         }
         if has.safety {
-            self.add("corrected = ['first-batch-overtaken', 'marker-skipped']", rng);
+            self.add(&format!("corrected = {CLUSTER_CORRECTIONS:?}"), rng);
         }
         if has.zookeeper {
             self.add("coordination = 'zookeeper'", rng);

@@ -292,6 +292,21 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::GroupUpgradeFailed { group } => {
             (Info, format!("group {group} cannot be upgraded before its first rebalance completes"))
         }
+        Observation::FollowerStopped { log } => {
+            (Info, format!("{log} is no longer fetched, because it ends inside the leader's first batch"))
+        }
+        Observation::GroupDowngraded { group } => {
+            (Info, format!("group {group} is downgraded to the classic protocol"))
+        }
+        Observation::TasksExchanged { group, member, is_unaware: true } => (
+            Info,
+            format!(
+                "group {group}: {member} reports other tasks than its assignment, and is not sent it again"
+            ),
+        ),
+        Observation::TasksExchanged { group, member, is_unaware: false } => {
+            (Debug, format!("group {group}: {member} has its assignment, or is sent it"))
+        }
         Observation::GroupBatchTooLarge { group, bytes } => {
             (Info, format!("group {group}: a batch of {bytes} bytes is too large for __consumer_offsets"))
         }
@@ -581,6 +596,9 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::ProducerReplaced { error } => (Info, format!("creates a new producer after {error}")),
         HistoryEvent::ProducerIdAssigned { producer_id } => (Debug, format!("has producer id {producer_id}")),
         HistoryEvent::AutoCommitStarted { .. } => (Debug, "starts an automatic commit".to_owned()),
+        HistoryEvent::PositionDeferred { partition } => {
+            (Info, format!("does not read {partition} until it has rejoined its group"))
+        }
         HistoryEvent::LeftPaused { partition } => {
             (Info, format!("is assigned {partition} again, still paused"))
         }

@@ -195,9 +195,9 @@ impl Model {
                     replica.known_isr_size = isr.len();
                 }
             }
-            Observation::ProducerStates { log, .. } | Observation::ProduceRejected { log, .. } => {
-                step.log = Some(self.index(log))
-            }
+            Observation::ProducerStates { log, .. }
+            | Observation::ProduceRejected { log, .. }
+            | Observation::FollowerStopped { log } => step.log = Some(self.index(log)),
             Observation::ReplicaThrottled { log, follower, side, rate } => {
                 self.on_throttled(host, log, *follower, *side, *rate)
             }
@@ -257,6 +257,8 @@ impl Model {
             | Observation::ZkMode(_)
             | Observation::GroupBatchTooLarge { .. }
             | Observation::GroupUpgradeFailed { .. }
+            | Observation::GroupDowngraded { .. }
+            | Observation::TasksExchanged { .. }
             | Observation::BatchRestamped { .. }
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetForgotten { .. }

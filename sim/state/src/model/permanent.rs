@@ -4,6 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
 use plan::trace::{HostFailure, TraceEvent};
 use plan::{HostId, MetadataQuorum};
+use scenarios::model::ClusterCorrection;
 
 use super::{ContributingEvent, LogModel, Model};
 
@@ -101,16 +102,41 @@ impl Model {
     }
 
     /// Returns whether the KRaft quorum has no leader and never will: for each remaining voter, at least half of
-    /// the voters that it knows are out of service or replaced.
+    /// the voters that it knows are out of service or replaced, or [refuse their vote](Self::blocking_removed_voter).
     pub fn is_kraft_quorum_lost(&self) -> bool {
         let can_lead = |host: HostId| {
             let voters = self.voters(host);
             // A node that is booting has not reported its voters yet.
             !self.is_lost_to_quorum(host) && (voters.is_empty() || 2 * self.lost_voters(host) < voters.len())
         };
-        self.has_lost_hosts()
-            && !self.controllers().any(can_lead)
-            && self.cluster.kraft_controller().is_none_or(|host| !self.is_running(host))
+        self.has_lost_hosts() && !self.controllers().any(can_lead) && !self.has_running_kraft_controller()
+            || self.blocking_removed_voter().is_some()
+    }
+
+    fn has_running_kraft_controller(&self) -> bool {
+        self.cluster.kraft_controller().is_some_and(|host| self.is_running(host))
+    }
+
+    /// Returns the controller that alone has the record of its removal, if no voter can be elected without its vote.
+    /// It refuses that vote, because its log is longer, and is no candidate itself.
+    pub fn blocking_removed_voter(&self) -> Option<HostId> {
+        let is_corrected =
+            self.config.plan.infrastructure.corrected.contains(&ClusterCorrection::RemovedVoter);
+        if is_corrected || self.has_running_kraft_controller() {
+            return None;
+        }
+        let counts_as_voter =
+            |host: HostId, by: HostId| self.node_of(host).is_some_and(|node| self.voters(by).contains(&node));
+        let remaining = || self.controllers().filter(|host| !self.is_lost_to_quorum(*host));
+        let candidates = || remaining().filter(|host| counts_as_voter(*host, *host));
+        let needs_vote = |candidate: HostId, voter: HostId| {
+            counts_as_voter(voter, candidate)
+                && 2 * (self.lost_voters(candidate) + 1) >= self.voters(candidate).len()
+        };
+        candidates().next()?;
+        let mut removed =
+            remaining().filter(|host| !self.voters(*host).is_empty() && !counts_as_voter(*host, *host));
+        removed.find(|voter| candidates().all(|candidate| needs_vote(candidate, *voter)))
     }
 
     /// Returns whether unclean elections have always been enabled for a partition. One that was enabled later
@@ -139,6 +165,7 @@ impl Model {
         let hosts = self.config.plan.hosts().map(|(host, _)| host);
         !self.has_active_fault()
             && self.losses.replaced_voters.is_empty()
+            && self.blocking_removed_voter().is_none()
             && !hosts.filter(is_missing).any(is_member)
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::config::{Tiering, TopicConfig};
 use broker::ids::{Offset, Uuid};
 use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange, TieredEvent};
@@ -106,6 +106,24 @@ pub fn agreeing(segment: &RemoteSegment, chain: &HashChain) -> Range<Offset> {
 }
 
 impl LogModel {
+    /// Returns the offsets of `chain` that a readable segment shares with an earlier one, once for each such segment.
+    /// Segments that end at or below `from` are left out.
+    pub fn uploaded_twice(&self, chain: &HashChain, from: Offset) -> Vec<Range<Offset>> {
+        let readable = self.remote.segments.values().filter(|remote| remote.is_readable());
+        let ranges = readable.map(|remote| agreeing(&remote.segment, chain));
+        let mut ranges: Vec<_> = ranges.filter(|offsets| offsets.end > from).collect();
+        sort_by_key(&mut ranges, |offsets| offsets.start);
+        let mut shared = Vec::new();
+        let mut end = Offset::MIN;
+        for offsets in ranges {
+            if offsets.start < end {
+                shared.push(offsets.start..offsets.end.min(end));
+            }
+            end = end.max(offsets.end);
+        }
+        shared
+    }
+
     /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
     pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
         let readable = self.remote.segments.values().filter(|remote| remote.is_readable());

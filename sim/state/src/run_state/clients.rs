@@ -108,6 +108,7 @@ impl ClusterState {
             }
             HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::PositionDeferred { .. }
             | HistoryEvent::ProcessingFailed { .. }
             | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::Bootstrap { .. }

@@ -91,6 +91,14 @@ impl ClusterState {
         self.quorum.voters()
     }
 
+    /// Returns a voter that has the record of its own removal, which is not committed.
+    pub fn uncommitted_own_removal(&self) -> Option<HostId> {
+        self.voters().iter().find_map(|node| {
+            let host = self.host_of(*node)?;
+            (!self.quorum.uncommitted_voters(host)?.contains(node)).then_some(host)
+        })
+    }
+
     /// Returns the hosts whose majority keeps the metadata now: the committed voters, or the ZooKeeper servers.
     pub fn quorum_members(&self) -> Vec<HostId> {
         match self.cluster.quorum() {

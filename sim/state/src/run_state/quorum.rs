@@ -30,6 +30,12 @@ impl Quorum {
         &self.voters.1
     }
 
+    /// Returns the voter set that a node knows, if it is newer than the committed one.
+    pub(super) fn uncommitted_voters(&self, host: HostId) -> Option<&[NodeId]> {
+        let (offset, voters) = self.known_voters.get(&host)?;
+        (*offset > self.voters.0).then_some(voters)
+    }
+
     /// Notes the voter set that a node has read at this offset.
     pub(super) fn note_voters(&mut self, host: HostId, offset: Offset, voters: &[NodeId]) {
         self.known_voters.insert(host, (offset, voters.to_vec()));

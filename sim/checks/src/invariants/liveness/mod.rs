@@ -69,9 +69,14 @@ impl Conditions<'_> {
         }
     }
 
-    /// Reports a condition that has been unmet for `grace` in a fully healed cluster. One that is unmet otherwise is not
-    /// checked.
+    /// Evaluates a condition that has this grace period.
     fn require_within(&mut self, grace: Duration, log: Option<usize>, unmet: Unmet) {
+        self.require_of(None, grace, log, unmet);
+    }
+
+    /// Reports a condition that has been unmet for `grace` in a fully healed cluster. One that is unmet otherwise is not
+    /// checked. A cause can explain it through the ISR of `log`, or through `subject`.
+    fn require_of(&mut self, subject: Option<Subject>, grace: Duration, log: Option<usize>, unmet: Unmet) {
         let Conditions { end, model, ref mut findings } = *self;
         let Some(started) = end.settle_started else { return };
         let Some((since, problem)) = unmet else { return findings.count_comparison(1) };
@@ -84,9 +89,9 @@ impl Conditions<'_> {
             findings.count_comparison(1);
             let problem = Problem::about(format!("{} s after all faults healed", waited.as_secs()), problem);
             let begins = ContributingEvent::at(end.event, started, "the settle phase begins".to_owned());
-            let scope = log.map(|log| Subject::Isr(log).whole());
+            let scopes = log.map(Subject::Isr).into_iter().chain(subject).map(Subject::whole);
             findings.anomaly(
-                ObservedAnomaly::new(AnomalyKind::Stalled, scope, problem)
+                ObservedAnomaly::new(AnomalyKind::Stalled, scopes, problem)
                     .in_log(log)
                     .with_evidence([begins]),
             );

@@ -15,7 +15,7 @@ use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, HashChain, LogModel, Model, ModelStep, node_ids};
 use thiserror::Error;
 
-use super::{Conditions, Unmet, partitions, running_host, running_nodes};
+use super::{Conditions, GRACE_PERIOD, Unmet, partitions, running_host, running_nodes};
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::{Check, Findings, Interest};
 
@@ -317,7 +317,7 @@ impl Check for ReassignmentCompletes {
                 *since,
                 ConvergenceViolation::ReassignmentIncomplete { log: id.clone(), adding, removing }.into(),
             ));
-            conditions.require(Some(log), unmet);
+            conditions.require_of(Some(Subject::Reassignment(log)), GRACE_PERIOD, Some(log), unmet);
         }
         conditions.count_met(self.completed);
     }

@@ -133,6 +133,7 @@ fn all_further_recorded_runs_have_the_simulated_verdicts() {
     score("releases");
     score("held-out");
     score("reports");
+    score("silent");
 }
 
 /// Measures the figures of `docs/concepts/fidelity.md`.
@@ -189,6 +190,23 @@ fn a_real_cluster_that_never_recovers_is_a_difference() {
     let out =
         confirm_changed("-v", 1, |real| _ = real.observed.partitions.get_mut("orders/0").unwrap().pop());
     assert_has(&out, &["1 difference", "! orders/0", "faults on Kafka"]);
+}
+
+#[test]
+fn a_redelivery_that_only_kafka_has_is_a_difference() {
+    let out = confirm_changed("", 1, |real| {
+        real.observed.measures.get_mut("consumer c-0").unwrap().insert(Quantity::Redelivered, 1);
+    });
+    assert_has(&out, &["1 difference", "redelivered 1 0"]);
+}
+
+#[test]
+fn a_replica_that_leaves_the_isr_only_in_kafka_is_a_difference() {
+    let out = confirm_changed("", 1, |real| {
+        let states = real.observed.partitions.get_mut("orders/0").unwrap();
+        states.insert(2, serde_json::from_str("[2, [2]]").unwrap());
+    });
+    assert_has(&out, &["1 difference", "! orders/0"]);
 }
 
 #[test]

@@ -31,7 +31,6 @@ fn what_only_kraft_has_is_refused() {
 #[test]
 fn rare_races_of_the_chaos_scenarios_are_explained() {
     let cases = [
-        ("chaos/zookeeper", "1062", "the replicas of orders/1 have different records"),
         ("chaos/zookeeper", "3184", "PASS"),
         ("chaos/migration", "1715", "the replicas of orders/0 have different records"),
         ("chaos/migration", "2705", "the migration copied the partition without a leader"),

@@ -61,8 +61,8 @@ fn sessions_are_checked_for_expiry_every_eighth_of_the_timeout() {
 fn a_follower_that_is_ahead_of_its_new_leader_stops_writes_for_a_second() {
     let stops =
         |seed: &u64| longest_pause(&failover("jvm", r#"shutdown = "broker(0)""#, 3, *seed)) > SECOND * 8 / 10;
-    let count = (1..=12).filter(stops).count();
-    assert!((3..=10).contains(&count), "{count} of 12, where Kafka had 7");
+    let count = (1..=36).filter(stops).count();
+    assert!((9..=30).contains(&count), "{count} of 36, where Kafka had 7 of 12");
 }
 
 #[test]

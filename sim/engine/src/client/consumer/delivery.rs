@@ -7,7 +7,6 @@ use broker::wire::ClientError;
 use plan::history::HistoryEvent;
 
 use super::fetcher::Consumer;
-use super::position::Stage;
 use super::reader::read;
 use crate::host::Outputs;
 
@@ -106,7 +105,7 @@ impl Consumer {
     /// poll.
     fn deliver(&mut self, number: i32, limit: usize, now: Instant, out: &mut Outputs) -> Option<Polled> {
         let partition = self.topic_partition(number);
-        let position = self.positions.get_mut(&number).filter(|position| position.stage == Stage::Fetch)?;
+        let position = self.positions.get_mut(&number).filter(|position| position.is_known())?;
         let fetched = position.fetched.pop_front()?;
         let (records, result) = read(position, &fetched, self.config.check_crcs, limit);
         if records.len() == limit && self.defects.has(Defect::RestOfFetchSkipped) {

@@ -21,7 +21,7 @@ use broker::wire::messages::{
     BrokerId, ListOffsetsRequest, MetadataResponse, OffsetForLeaderEpochRequest, TopicName,
 };
 use plan::config::{Backoff, ConsumerConfig, OffsetReset};
-use plan::history::PositionReason;
+use plan::history::{HistoryEvent, PositionReason};
 use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::ClientLibrary;
 
@@ -71,6 +71,9 @@ pub struct Consumer {
     pub(super) fetched: VecDeque<i32>,
     /// Whether records are delivered only on poll instead of on arrival.
     pub(super) is_polled: bool,
+    defers_positions: bool,
+    /// The partitions whose position waits until `defers_positions` is cleared.
+    deferred: VecSet<i32>,
     /// The fetch state for each node.
     pub(super) fetch_states: VecMap<NodeId, NodeFetchState>,
     pub(super) retry: Backoff,
@@ -116,6 +119,8 @@ impl Consumer {
             retries: VecSet::new(),
             fetched: VecDeque::new(),
             is_polled: false,
+            defers_positions: false,
+            deferred: VecSet::new(),
             fetch_lag: None,
             fetch_states: VecMap::new(),
             retry,
@@ -240,7 +245,9 @@ impl Consumer {
             }
         }
         for (node, numbers) in by_leader {
-            if self.cluster.ready(node, now, out) {
+            if self.defers_positions {
+                self.defer(numbers, out);
+            } else if self.cluster.ready(node, now, out) {
                 self.send_list_offsets(node, &numbers, now, out);
                 self.send_offset_for_leader_epoch(node, &numbers, now, out);
             } else {
@@ -251,6 +258,26 @@ impl Consumer {
             self.send_fetches(now, out);
         }
         self.cluster.refresh(now, out);
+    }
+
+    /// Puts off the requests for the positions of these partitions.
+    fn defer(&mut self, numbers: Vec<i32>, out: &mut Outputs) {
+        for number in numbers {
+            if self.deferred.insert(number) {
+                out.history.push(HistoryEvent::PositionDeferred { partition: self.topic_partition(number) });
+            }
+        }
+    }
+
+    /// Returns whether positions wait to be reset or validated.
+    pub fn defers_positions(&self) -> bool {
+        self.defers_positions
+    }
+
+    /// Sets whether positions wait to be reset or validated. A partition whose leader changes is not read meanwhile.
+    pub fn defer_positions(&mut self, is_deferred: bool) {
+        self.defers_positions = is_deferred;
+        self.changed.extend(std::mem::take(&mut self.deferred));
     }
 
     pub(super) fn topic_partition(&self, number: i32) -> TopicPartition {
@@ -379,7 +406,7 @@ impl Consumer {
             OffsetForLeaderPartition::default()
                 .with_partition(asked.partition)
                 .with_current_leader_epoch(asked.leader.1)
-                .with_leader_epoch(self.positions.get(&asked.partition).map_or(-1, |p| p.offset_epoch))
+                .with_leader_epoch(self.positions.get(&asked.partition).map_or(-1, Position::fetch_epoch))
         });
         let topic = OffsetForLeaderTopic::default()
             .with_topic(self.topic_name())

@@ -103,6 +103,10 @@ impl Position {
         }
         self.preferred = None;
         match self.stage {
+            // librdkafka keeps its queue, and validates the position at its end (`rd_kafka_toppar_leader_update`).
+            Stage::Fetch if self.offset_epoch != NO_EPOCH && self.queue_end().is_some() => {
+                self.stage = Stage::Validate;
+            }
             Stage::Fetch if self.offset_epoch != NO_EPOCH => self.transition_to(Stage::Validate),
             Stage::Fetch => self.leader = Some(leader),
             Stage::Reset(_) | Stage::Validate | Stage::Unset | Stage::Stopped => {}

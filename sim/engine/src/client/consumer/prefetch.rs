@@ -3,10 +3,9 @@
 //! records are delivered.
 //!
 //! Differs from Kafka: each partition of a topic has an equal share of the limits of librdkafka's prefetch
-//! queue. A leader change discards the partition's queue, and `auto.offset.reset` applies only when the queue
-//! is empty.
+//! queue. `auto.offset.reset` applies only when the partition's queue is empty.
 
-use broker::ids::Offset;
+use broker::ids::{LeaderEpoch, Offset};
 use broker::log::batches;
 use bytes::Bytes;
 
@@ -18,6 +17,8 @@ use super::position::Position;
 pub(super) struct QueueMark {
     /// The offset after the last complete batch.
     pub offset: Offset,
+    /// The leader epoch of that batch.
+    epoch: LeaderEpoch,
     /// The size of this fetch and of all that were queued before it since the queue was empty, in bytes.
     total_bytes: usize,
 }
@@ -28,7 +29,12 @@ impl Position {
         self.queue_end().map_or(self.offset, |end| end.offset)
     }
 
-    fn queue_end(&self) -> Option<QueueMark> {
+    /// Returns the leader epoch of the batch before the next fetch.
+    pub(super) fn fetch_epoch(&self) -> LeaderEpoch {
+        self.queue_end().map_or(self.offset_epoch, |end| end.epoch)
+    }
+
+    pub(super) fn queue_end(&self) -> Option<QueueMark> {
         self.fetched.back()?.end
     }
 
@@ -36,7 +42,7 @@ impl Position {
     pub(super) fn queue_end_with(&self, records: &Bytes) -> Option<QueueMark> {
         let last = batches(records.clone()).map_while(Result::ok).last()?.header;
         let total_bytes = self.queue_end().map_or(0, |end| end.total_bytes) + records.len();
-        let end = QueueMark { offset: last.next_offset(), total_bytes };
+        let end = QueueMark { offset: last.next_offset(), epoch: last.leader_epoch, total_bytes };
         Some(end).filter(|end| end.offset > self.fetch_offset())
     }
 

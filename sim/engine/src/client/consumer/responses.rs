@@ -119,13 +119,16 @@ impl Consumer {
         for asked in requested {
             let Some(position) = self.complete_request(asked.partition) else { continue };
             // Ignore a response about an earlier position.
-            if position.stage != Stage::Validate || position.offset != asked.offset {
+            if position.stage != Stage::Validate || position.fetch_offset() != asked.offset {
                 continue;
             }
             match by_partition.get(&asked.partition) {
                 Some(entry) if entry.error_code == NO_ERROR => {
                     position.failures = 0;
-                    if entry.end_offset < 0 || entry.leader_epoch < 0 {
+                    if entry.end_offset < asked.offset && !position.fetched.is_empty() {
+                        // The leader lacks queued records, so the position before them is validated next.
+                        position.transition_to(Stage::Validate);
+                    } else if entry.end_offset < 0 || entry.leader_epoch < 0 {
                         // The leader has no epoch as old as the position's.
                         self.reset(asked.partition);
                     } else if entry.end_offset < position.offset {

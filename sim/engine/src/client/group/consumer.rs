@@ -26,7 +26,7 @@ use crate::client::consumer::{Consumer, Polled};
 use crate::client::reactions::exit;
 use crate::host::Outputs;
 
-/// How long [`GroupConsumer::close`] may take (`DEFAULT_CLOSE_TIMEOUT_MS`).
+/// How long [`GroupConsumer::close`] may take (`DEFAULT_CLOSE_TIMEOUT_MS`), unless `request.timeout.ms` is shorter.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A consumer's identity and subscription in its group.
@@ -223,9 +223,17 @@ impl GroupConsumer {
             self.auto_commit(now, out);
         }
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
+        self.readers.defer_positions(self.defers_positions());
         for reader in self.readers.due(now) {
             reader.pump(now, out);
         }
+    }
+
+    /// Returns whether a Java member of a classic group is rejoining. Its polls then return before they update the
+    /// positions (`ClassicKafkaConsumer.updateAssignmentMetadataIfNeeded`).
+    fn defers_positions(&self) -> bool {
+        let is_classic_java = self.membership.member.library.is_java() && self.membership.remote.is_none();
+        is_classic_java && matches!(self.membership.stage, Stage::Joining | Stage::Syncing)
     }
 
     fn behaviour(&self) -> ClientBehaviour {
@@ -520,7 +528,8 @@ impl GroupConsumer {
         let has_left = matches!(self.membership.stage, Stage::Leaving | Stage::Closed);
         // A member that has just been evicted has nothing left to commit.
         let is_lost = std::mem::take(&mut self.membership.is_lost);
-        if !has_left && (is_lost || self.is_final_commit_done(CLOSE_TIMEOUT, now, out)) {
+        let timeout = CLOSE_TIMEOUT.min(self.config.request_timeout);
+        if !has_left && (is_lost || self.is_final_commit_done(timeout, now, out)) {
             self.revoke_all(is_lost, out);
             self.membership.leave(&mut self.coordinator, now, out);
         }

@@ -27,9 +27,9 @@ use crate::host::Outputs;
 
 /// The margin added to the rebalance timeout for a JoinGroup request (`JOIN_GROUP_TIMEOUT_LAPSE`).
 const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
-/// The margin that librdkafka adds to the session timeout for a SyncGroup request
-/// (`rd_kafka_SyncGroupRequest`).
-const LIBRDKAFKA_SYNC_MARGIN: Duration = Duration::from_secs(3);
+/// The margin that librdkafka adds to the session timeout for a SyncGroup request, and to the poll interval for a
+/// JoinGroup request (`rd_kafka_SyncGroupRequest`, `rd_kafka_JoinGroupRequest`).
+const LIBRDKAFKA_MARGIN: Duration = Duration::from_secs(3);
 
 /// The state of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -247,7 +247,12 @@ impl Membership {
         self.must_join = false;
         self.has_new_assignment = false;
         self.attempt += 1;
-        let response_timeout = Some(self.config.max_poll_interval + JOIN_TIMEOUT_MARGIN);
+        // Source: `AbstractCoordinator.sendJoinGroupRequest`, `rd_kafka_JoinGroupRequest`.
+        let response_timeout = Some(if self.member.library.is_librdkafka() {
+            self.config.max_poll_interval + LIBRDKAFKA_MARGIN
+        } else {
+            (self.config.max_poll_interval + JOIN_TIMEOUT_MARGIN).max(self.config.request_timeout)
+        });
         coordinator.send(
             request,
             RequestTag::JoinGroup { attempt: self.attempt },
@@ -279,7 +284,7 @@ impl Membership {
             .with_assignments(assignments.into_iter().map(assignment).collect());
         self.stage = Stage::Syncing;
         self.schedule_heartbeat(self.config.heartbeat_interval, now);
-        let timeout = self.librdkafka_timeout(self.config.session_timeout + LIBRDKAFKA_SYNC_MARGIN);
+        let timeout = self.librdkafka_timeout(self.config.session_timeout + LIBRDKAFKA_MARGIN);
         coordinator.send(request, RequestTag::SyncGroup { attempt: self.attempt }, timeout, now, out);
     }
 

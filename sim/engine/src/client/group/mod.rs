@@ -29,7 +29,8 @@
 //! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `consumer_protocol.rs`
 //! replaces JoinGroup and SyncGroup; the rest is the same.
 //!
-//! Differs from Kafka: a group member has separate connections for each topic.
+//! Differs from Kafka: a group member has separate connections for each topic, and none for its coordinator alone. It
+//! asks for metadata on the connection with its JoinGroup only if it knows no other broker.
 //!
 //! Differs from Kafka: a joining member claims its partitions with the generation in which they were assigned,
 //! not with the last generation that it joined.

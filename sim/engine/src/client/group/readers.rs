@@ -74,6 +74,13 @@ impl Readers {
         self.0.iter_mut().map(|(topic, reader)| (topic, reader.activate()))
     }
 
+    /// Sets whether positions wait to be reset or validated.
+    pub fn defer_positions(&mut self, is_deferred: bool) {
+        for reader in self.0.values_mut().filter(|reader| reader.consumer.defers_positions() != is_deferred) {
+            reader.activate().defer_positions(is_deferred);
+        }
+    }
+
     /// Returns the readers that may have records or an exception.
     pub fn active(&self) -> impl Iterator<Item = &Consumer> {
         self.0.values().filter(|reader| reader.waits_until.is_none()).map(|reader| &*reader.consumer)

@@ -10,7 +10,7 @@ use broker::InVersion;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId};
 use broker::io::{Address, Input};
-use broker::time::{Duration, Instant, earliest};
+use broker::time::{Instant, earliest};
 use broker::wire::share::acknowledge_type::{ACCEPT, GAP, REJECT, RENEW};
 use broker::wire::share::*;
 use broker::wire::{ErrorCode, Request, Response};
@@ -25,8 +25,6 @@ use crate::host::Outputs;
 
 /// The first id of the connections to leaders. Lower ones belong to the coordinator's connections.
 const FIRST_CONNECTION: u64 = 1 << 32;
-/// How long `commitSync` waits and retries. Source: the default of `default.api.timeout.ms`.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The session epoch that opens a session.
 const INITIAL_EPOCH: i32 = 0;
 /// The session epoch that closes a session.
@@ -191,7 +189,7 @@ impl Fetcher {
 
     pub fn commit_sync(&mut self, now: Instant) {
         self.queue_unsent(true);
-        self.commit_deadline = Some(now + COMMIT_TIMEOUT);
+        self.commit_deadline = Some(now + self.config.consumer.api_timeout);
     }
 
     pub fn is_committing(&self) -> bool {

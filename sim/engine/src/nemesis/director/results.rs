@@ -1,7 +1,7 @@
 //! What the director reports at the end of a run.
 
 use reports::model::{Operations, StuckOperation, UnfiredFault, UnfiredReason};
-use scenarios::model::{FaultAction, Operation};
+use scenarios::model::{FaultAction, Operation, PartitionRef};
 use state::{SettleEnd, Unsettled};
 
 use super::Director;
@@ -23,7 +23,7 @@ impl Director {
     pub fn operations(&self, view: &ClusterView) -> Operations {
         let mut operations = Operations { exits: self.exits.all.clone(), ..self.operations.clone() };
         let pending = self.operator.pending.iter().map(|index| &self.plan.faults[*index].action);
-        operations.stuck.extend(pending.filter_map(|action| self.stuck_reassignment(action, view)));
+        operations.stuck.extend(pending.filter_map(|action| self.stuck_operation(action, view)));
         operations.unsettled = self.stuck(view).iter().map(Unsettled::to_string).collect();
         operations
     }
@@ -96,7 +96,7 @@ impl Director {
                 None if absent_client.is_some() => Some(UnfiredReason::NoTarget),
                 None if self.migration.is_pending(index) => Some(UnfiredReason::Unfinished),
                 None if self.operator.pending.contains(&index)
-                    && self.stuck_reassignment(&fault.action, view).is_none() =>
+                    && self.stuck_operation(&fault.action, view).is_none() =>
                 {
                     Some(UnfiredReason::Unfinished)
                 }
@@ -133,13 +133,33 @@ impl Director {
         unfired
     }
 
-    /// Describes a reassignment that adds a replica on a broker that can never copy it.
-    fn stuck_reassignment(&self, action: &FaultAction, view: &ClusterView) -> Option<StuckOperation> {
-        let FaultAction::Operate { operation: Operation::Reassign { partition, .. }, .. } = action else {
-            return None;
-        };
+    /// Describes an operation that has taken effect and can never complete.
+    fn stuck_operation(&self, action: &FaultAction, view: &ClusterView) -> Option<StuckOperation> {
+        match action {
+            FaultAction::Operate { operation: Operation::Reassign { partition, .. }, .. } => {
+                self.stuck_reassignment(partition, view)
+            }
+            FaultAction::Operate { operation: Operation::RemoveVoter { .. }, .. } => {
+                let host = view.uncommitted_own_removal().filter(|_| view.active_controller().is_none())?;
+                let voter = self.plan.host_name(host);
+                let description =
+                    format!("the removal of {voter} from the voters has no leader to commit it");
+                Some(StuckOperation { description })
+            }
+            _ => None,
+        }
+    }
+
+    /// Describes a reassignment that adds a replica which it also removes, or on a broker that can never copy it.
+    fn stuck_reassignment(&self, partition: &PartitionRef, view: &ClusterView) -> Option<StuckOperation> {
         target::partitions(partition, view).iter().find_map(|partition| {
             let state = view.partition(partition)?;
+            if let Some(node) = state.adding.iter().find(|node| state.removing.contains(node)) {
+                let description = format!(
+                    "the reassignment of {partition} cannot complete: it adds and removes broker {node}"
+                );
+                return Some(StuckOperation { description });
+            }
             let missing = state.adding.iter().filter(|node| !state.isr.contains(node));
             let (host, why) = missing
                 .filter_map(|node| view.host_of(*node))

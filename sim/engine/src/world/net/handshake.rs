@@ -90,13 +90,11 @@ impl SimNet {
         let connection = &self.connections[slot as usize];
         let (opener, target, class) = connection.route(0);
         let host = &ctx.hosts[target as usize];
-        if self.links.is_partitioned(opener, target, class)
-            || !host.is_powered
-            || host.state == HostState::Paused
-        {
+        if self.links.is_partitioned(opener, target, class) || !host.is_powered {
             return;
         }
-        let accepts = host.state == HostState::Up
+        // The kernel of a paused process accepts a connection, and the first request then gets no response.
+        let accepts = matches!(host.state, HostState::Up | HostState::Paused)
             && (host.is_node || host.program.listens())
             && connection.listener.is_some();
         let reply =

@@ -61,9 +61,9 @@ impl<'a> Table<'a> {
                 [self.more_members(), self.higher_quotas(), any([longer])].concat()
             }
             Cause::SequenceReset(ResetTrigger::After(cause)) => self.of_cause(cause),
-            Cause::SequenceReset(ResetTrigger::TooManyInFlight | ResetTrigger::FirstBatchOvertaken) => {
-                any([Writers(IN_FLIGHT, AtMost(1))])
-            }
+            Cause::SequenceReset(
+                ResetTrigger::TooManyInFlight | ResetTrigger::FirstBatchOvertaken | ResetTrigger::Snapshot,
+            ) => any([Writers(IN_FLIGHT, AtMost(1))]),
             Cause::SequenceReset(ResetTrigger::Compaction) | Cause::StateExpired(Expiry::EpochStart) => {
                 any([Topic("min.compaction.lag.ms", days(1))])
             }

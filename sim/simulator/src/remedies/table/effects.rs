@@ -70,7 +70,8 @@ impl<'a> Table<'a> {
             Restoring => [self.standby_replica(), self.shorter_member_transactions()].concat(),
             OpenTransaction => {
                 let of_writers = any([FrequentCommits, Writers("transaction.timeout.ms", AtMost(10_000))]);
-                [of_writers, self.shorter_member_transactions()].concat()
+                let verified = any([Existing(".transaction.partition.verification.enable", Some(ON))]);
+                [verified, of_writers, self.shorter_member_transactions()].concat()
             }
             Acquired if self.effect.kind == EffectKind::Redelivered => self.longer_locks(),
             Acquired => any([

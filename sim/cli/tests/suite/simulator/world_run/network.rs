@@ -62,7 +62,8 @@ fn a_refused_connection_takes_a_round_trip_and_a_timeout_131_seconds() {
         near(&silent(|control| assert!(control.crash(HostId(0), CrashMode::Power))), 132 * S),
         "no power"
     );
-    assert!(near(&silent(|control| assert!(control.pause(HostId(0)))), 132 * S), "paused");
+    let paused = silent(|control| assert!(control.pause(HostId(0))));
+    assert!(paused.is_empty(), "the kernel of a paused process accepts a connection: {paused:?}");
     assert!(
         near(
             &silent(|control| {

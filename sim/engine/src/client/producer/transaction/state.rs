@@ -248,6 +248,9 @@ impl TransactionManager {
     }
 
     /// Delays the next request by the retry backoff.
+    ///
+    /// Differs from Kafka: the backoff between the requests of a transaction, or between attempts to join a group, grows
+    /// to `retry.backoff.max.ms`. In Java it stays at `retry.backoff.ms`, so a retry succeeds up to 0.9 s sooner.
     pub(super) fn back_off(&mut self, retry: Backoff, now: Instant, rng: &mut ChaCha8Rng) {
         self.failures = self.failures.saturating_add(1);
         self.not_before = now + retry.after(self.failures, rng);
