@@ -22,6 +22,8 @@ struct Transaction {
     /// The ids of its records.
     records: Range<i64>,
     is_checkpointed: bool,
+    /// Whether the producer has given up its commit, or has aborted it.
+    is_ended: bool,
     /// The first event that can have aborted it.
     abort: Option<(AbortReason, ContributingEvent)>,
 }
@@ -67,8 +69,11 @@ impl Detector for Aborts {
 /// Processes an event of a producer or of its transactional id. `all` has its transactions that have not committed.
 fn follow(all: &mut Vec<Transaction>, producer: &ProducerSpec, observed: Observed<'_>, context: &Context) {
     let Observed { event, model, .. } = observed;
-    if matches!(event.data, EventData::Client(HistoryEvent::TransactionBegun)) {
-        all.push(Transaction { records: 0..0, is_checkpointed: false, abort: None });
+    // A restarted process begins with the transaction of its checkpoint.
+    let is_resumed =
+        all.last().is_some_and(|last| last.is_checkpointed && !last.is_ended && last.abort.is_none());
+    if matches!(event.data, EventData::Client(HistoryEvent::TransactionBegun)) && !is_resumed {
+        all.push(Transaction { records: 0..0, is_checkpointed: false, is_ended: false, abort: None });
     }
     let Some(last) = all.last_mut() else { return };
     match &event.data {
@@ -81,6 +86,7 @@ fn follow(all: &mut Vec<Transaction>, producer: &ProducerSpec, observed: Observe
             all.pop();
             return;
         }
+        EventData::Client(HistoryEvent::TransactionEnded { .. }) => last.is_ended = true,
         EventData::Node(Observation::TransactionTimedOut { .. }) if !model.is_running(producer.host) => {
             if let Some((reason @ AbortReason::Exit, _)) = &mut last.abort {
                 *reason = AbortReason::LongDowntime { ms: producer.transaction_timeout.as_millis() };
