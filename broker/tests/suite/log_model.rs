@@ -272,7 +272,9 @@ impl World {
 
     fn retry(&mut self, id: ProducerId) {
         let Some((_, batches)) = self.model.producers().remove(&id) else { return };
-        for (sequence, base, last) in batches {
+        // After a snapshot, only the last of them are known.
+        let known = self.log.producers().get(id).map_or(0, |state| state.batches.len()).max(1);
+        for (sequence, base, last) in batches.into_iter().rev().take(known) {
             let records = (last - base + 1) as u8;
             let info = self.append(batch(0, 0, Some((id, sequence)), records, 9)).unwrap();
             assert_eq!((info.duplicate, info.base_offset, info.last_offset), (true, base, last));
