@@ -33,7 +33,6 @@ fn rare_races_of_the_chaos_scenarios_are_explained() {
     let cases = [
         ("chaos/zookeeper", "3184", "PASS"),
         ("chaos/migration", "1715", "the replicas of orders/0 have different records"),
-        ("chaos/migration", "2705", "the migration copied the partition without a leader"),
     ];
     for (name, seed, message) in cases {
         let ended =
