@@ -597,8 +597,9 @@ pub enum Observation {
     /// This broker's replication throttle of `rate` bytes per second delays a follower (KIP-73). Reported at
     /// most once a second for each replica.
     ReplicaThrottled { log: LogId, follower: NodeId, side: ThrottleSide, rate: i64 },
-    /// The broker has this many bytes to read, which will take `time`. Not reported below one second.
-    LoadStarted { load: Load, bytes: u64, time: Duration },
+    /// The broker has this many bytes to read, which will take `time` with `threads` for each log directory. Not reported
+    /// below one second.
+    LoadStarted { load: Load, bytes: u64, threads: u32, time: Duration },
     /// The broker has finished reading, or has given up because it no longer leads the partition.
     LoadEnded { load: Load, is_finished: bool },
 

@@ -8,9 +8,6 @@
 //!
 //! Differs from Kafka: a move between log directories copies files byte for byte, whereas Kafka appends
 //! batches to a log in a `-future` directory.
-//!
-//! Differs from Kafka (affects results): after a restart, a move between log directories begins again at the first
-//! byte. Kafka continues it, and finishes sooner.
 
 use bytes::Bytes;
 
@@ -42,6 +39,19 @@ struct SegmentCopy {
     path: String,
     file: FileId,
     size: u64,
+}
+
+impl SegmentCopy {
+    /// Opens an existing copy of `segment`, and truncates it at the first byte in which they differ.
+    fn reopen(path: String, segment: &Segment, disk: &mut dyn Disk) -> Result<SegmentCopy, DiskError> {
+        let file = disk.open(&path, false)?;
+        let length = disk.len(file).min(segment.size) as usize;
+        let copied = disk.read(file, 0, length)?;
+        let original = disk.read(segment.file, 0, length)?;
+        let size = copied.iter().zip(&original).take_while(|(copy, byte)| copy == byte).count() as u64;
+        disk.truncate(file, size)?;
+        Ok(SegmentCopy { path, file, size })
+    }
 }
 
 /// The state of a log directory move after a step.
@@ -78,6 +88,31 @@ impl FutureLog {
             syncs: VecSet::new(),
             is_covered: false,
         })
+    }
+
+    /// Continues a move that a restart has interrupted (`LogManager.loadLog`). It keeps what the copy shares with
+    /// `log`, and deletes the rest.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
+    pub fn resume(
+        log: &mut PartitionLog,
+        log_dir: LogDir,
+        disk: &mut dyn Disk,
+    ) -> Result<FutureLog, DiskError> {
+        let dir = directory(log_dir, &log.id.partition);
+        let mut segments = VecMap::new();
+        for name in disk.list(&dir) {
+            let path = format!("{dir}/{name}");
+            match log.segments.iter().find(|segment| segment.name.path(&dir) == path) {
+                Some(segment) => {
+                    drop(segments.insert(segment.file, SegmentCopy::reopen(path, segment, disk)?))
+                }
+                None => disk.remove(&path)?,
+            }
+        }
+        Ok(FutureLog { segments, ..FutureLog::begin(log, log_dir, disk)? })
     }
 
     /// Returns the destination log directory.
@@ -311,6 +346,36 @@ mod tests {
             }
         }
         log
+    }
+
+    #[test]
+    fn a_resumed_move_keeps_what_was_copied_and_ends_with_the_same_records() {
+        let mut resumed_bytes = 0;
+        for seed in 0..300 {
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            let mut disk = MemoryDisk::new();
+            moving(&mut rng, &mut disk);
+            disk.power_loss(UnsyncedData::Random(&mut rng));
+            let mut log = open(&mut disk);
+            if log.log_dir() == LogDir(1) {
+                continue;
+            }
+            let mut future = FutureLog::resume(&mut log, LogDir(1), &mut disk).unwrap();
+            resumed_bytes += future.size_bytes();
+            while log.is_moving() {
+                future.step(&mut log, &mut 200, Instant::ZERO, &mut disk).unwrap();
+                for token in disk.complete_all() {
+                    future.on_synced(token);
+                }
+            }
+            let moved = open(&mut disk);
+            assert_eq!(
+                (moved.log_dir(), moved.log_end_offset()),
+                (LogDir(1), log.log_end_offset()),
+                "seed {seed}"
+            );
+        }
+        assert_ne!(resumed_bytes, 0);
     }
 
     #[test]

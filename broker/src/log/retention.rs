@@ -37,11 +37,26 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         if let Some(tiering) = self.settings.tiering.filter(|tiering| tiering.copies) {
-            return self.apply_local_retention(tiering, now, disk, out);
-        }
-        if !self.settings.cleanup_policy.deletes || self.pass.is_some() {
+            self.apply_local_retention(tiering, now, disk, out)?;
+        } else if self.settings.cleanup_policy.deletes && self.pass.is_none() {
+            self.delete_expired(now, disk, out)?;
+        } else {
             return Ok(());
         }
+        // The segments below the log start offset are deleted, whatever has advanced it.
+        if self.segment_containing(self.log_start) > 0 {
+            self.release_segments(disk)?;
+        }
+        Ok(())
+    }
+
+    /// Advances the log start offset past the segments that breach `retention.ms` or `retention.bytes`.
+    fn delete_expired(
+        &mut self,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<(), LogError> {
         // Unreplicated records must not expire. The defect ignores this (R20, KAFKA-5634).
         let ignores_replication = self.settings.defects.has(Defect::DeleteBeyondHighWatermark);
         let bound = if ignores_replication { self.log_end_offset() } else { self.high_watermark };
@@ -56,10 +71,6 @@ impl PartitionLog {
             } else {
                 self.advance_log_start(to, disk, out)?;
             }
-        }
-        // The segments below the log start offset are deleted, whatever has advanced it.
-        if self.segment_containing(self.log_start) > 0 {
-            self.release_segments(disk)?;
         }
         Ok(())
     }

@@ -11,9 +11,6 @@
 //!
 //! Differs from Kafka: each log has its own file for the log start offset, instead of one checkpoint for all
 //! logs.
-//!
-//! Differs from Kafka (affects results): the log start offset of a tiered log is written on every advance, so a
-//! crash does not bring back records that DeleteRecords has deleted.
 
 use super::cleaner::DELETED;
 use super::error::LogError;
@@ -163,14 +160,17 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         let from = self.log_start_offset();
-        if self.id.is_metadata() || self.settings.tiering.is_some() || self.remote.is_some() {
-            let remote = self.remote.clone().map(|remote| RemotePrefix { log_start: to, ..*remote });
-            self.set_local_start(to.max(self.log_start), remote, disk)?;
+        if self.id.is_metadata() {
+            self.set_local_start(to, None, disk)?;
         } else {
             self.abort_cleaning(disk)?;
-            self.log_start = to;
+            self.log_start = self.log_start.max(to);
+            self.remote.take_if(|_| to == self.log_start);
+            if let Some(remote) = &mut self.remote {
+                remote.log_start = to;
+            }
             self.start.is_stale = true;
-            self.transactions.truncate_from_start(to);
+            self.transactions.truncate_from_start(self.log_start);
         }
         if self.epochs.truncate_from_start(to) {
             let epochs = self.epochs.clone();
@@ -192,7 +192,7 @@ impl PartitionLog {
     /// Any disk error.
     pub fn checkpoint_log_start(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         if self.start.is_stale {
-            self.set_local_start(self.log_start, None, disk)?;
+            self.write_start(disk)?;
             self.start.awaits_retention = true;
         }
         Ok(())
@@ -202,9 +202,13 @@ impl PartitionLog {
     /// (`UnifiedLog.deleteLogStartOffsetBreachedSegments`). Fails on a disk error.
     pub(super) fn release_segments(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         if self.start.is_stale || self.start.awaits_retention {
-            self.set_local_start(self.log_start, None, disk)?;
+            self.write_start(disk)?;
         }
         Ok(())
+    }
+
+    fn write_start(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        self.set_local_start(self.log_start, self.remote.as_deref().cloned(), disk)
     }
 
     /// Persists and sets the local log start offset, and the part of the log below it unless that is empty.

@@ -108,7 +108,15 @@ impl BrokerRole {
         Ok((broker, rng))
     }
 
-    /// Starts the log recovery, if one is needed.
+    /// Makes a log recovery that has not started use the dynamic configs that the broker has now.
+    pub fn configure_recovery(&mut self, me: NodeId) {
+        if let Some(recovery) = &mut self.recovery {
+            let layers = [None, Some(me)].map(|broker| self.image.broker_config(broker));
+            recovery.configure(&self.replica.config().with_overrides(layers));
+        }
+    }
+
+    /// Starts the log recovery, if one is needed and has not started.
     pub fn start_recovery(&mut self, now: Instant, out: &mut Outbox) {
         if let Some(recovery) = &mut self.recovery {
             recovery.start(now, out);

@@ -75,7 +75,7 @@ impl CoordinatorLoads {
         let earlier = self.loading.values().filter(|(_, other)| other.topic == update.topic);
         let end = earlier.fold(now, |start, (end, _)| start.max(*end)) + time;
         self.loading.insert(key, (end, update));
-        out.emit(Observation::LoadStarted { load: load(key), bytes, time: end - now });
+        out.emit(Observation::LoadStarted { load: load(key), bytes, threads: 1, time: end - now });
     }
 
     /// Ends one load that is due, and returns the latest state of its partition.

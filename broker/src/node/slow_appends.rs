@@ -11,8 +11,8 @@
 //! Differs from Kafka: a request that blocks on a slow disk takes effect in all its partitions when its last append has
 //! ended.
 //!
-//! Differs from Kafka (affects results): of the group coordinator's writes, only offset commits and the assignments of
-//! classic groups wait for a slow disk. A group of another protocol can still rebalance.
+//! Differs from Kafka: a heartbeat waits for a slow disk only if its member joins, leaves or reports its assignment. One
+//! that only receives a new assignment does not, but the member's report of it does.
 
 use std::collections::VecDeque;
 
@@ -122,6 +122,25 @@ impl SlowAppends {
     }
 }
 
+/// Returns the group for which a request makes the group coordinator append.
+fn written_group(request: &Request) -> Option<&str> {
+    match request {
+        Request::OffsetCommit(commit) => Some(&commit.group_id),
+        Request::TxnOffsetCommit(commit) => Some(&commit.group_id),
+        Request::SyncGroup(sync) if !sync.assignments.is_empty() => Some(&sync.group_id),
+        Request::ConsumerGroupHeartbeat(beat)
+            if beat.member_epoch <= 0 || beat.topic_partitions.is_some() =>
+        {
+            Some(&beat.group_id)
+        }
+        Request::StreamsGroupHeartbeat(beat) if beat.member_epoch <= 0 || beat.active_tasks.is_some() => {
+            Some(&beat.group_id)
+        }
+        Request::ShareGroupHeartbeat(beat) if beat.member_epoch <= 0 => Some(&beat.group_id),
+        _ => None,
+    }
+}
+
 impl BrokerRole {
     fn log_dir_of(&self, topic: TopicId, partition: i32) -> Option<LogDir> {
         Some(self.replica.partition(&topic, partition)?.log.log_dir())
@@ -150,12 +169,7 @@ impl BrokerRole {
             Request::EndTxn(end) => {
                 keys.extend(of_coordinator(TRANSACTION_STATE_TOPIC, &end.transactional_id))
             }
-            Request::OffsetCommit(commit) => keys.extend(of_coordinator(OFFSETS_TOPIC, &commit.group_id)),
-            Request::SyncGroup(sync) if !sync.assignments.is_empty() => {
-                keys.extend(of_coordinator(OFFSETS_TOPIC, &sync.group_id))
-            }
-            Request::TxnOffsetCommit(commit) => keys.extend(of_coordinator(OFFSETS_TOPIC, &commit.group_id)),
-            _ => {}
+            _ => keys.extend(written_group(request).and_then(|group| of_coordinator(OFFSETS_TOPIC, group))),
         }
         keys
     }
@@ -203,7 +217,7 @@ impl Node {
         if appends.is_empty() && not_before <= now {
             return self.dispatch(to, request, now, disk);
         }
-        if matches!(request, Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) | Request::SyncGroup(_)) {
+        if written_group(&request).is_some() {
             let wait = Wait { since: now, dirs: appends.iter().map(|(_, dir)| *dir).collect() };
             self.slow_appends.others.push((wait, Blocked::GroupWrite(to, request)));
         } else {

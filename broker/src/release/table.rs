@@ -44,6 +44,9 @@ pub struct Behaviour {
     /// Whether a broker waits half of `broker.session.timeout.ms` for the response to a heartbeat (KAFKA-14392).
     /// Otherwise it waits `broker.heartbeat.interval.ms`.
     pub heartbeat_waits_half_session: bool,
+    /// Whether a KRaft broker reads dynamic configs from its metadata snapshot before it recovers its logs
+    /// (`DynamicBrokerConfig.readDynamicBrokerConfigsFromSnapshot`).
+    pub boots_with_dynamic_configs: bool,
     /// Whether brokers can run in ZooKeeper mode in the simulator.
     pub has_zookeeper_mode: bool,
 }
@@ -80,6 +83,7 @@ const V3_7: Behaviour = Behaviour {
     has_coordinator_runtime: false,
     defers_topic_defaults: false,
     skips_markers: false,
+    boots_with_dynamic_configs: false,
     heartbeat_waits_half_session: true,
     has_zookeeper_mode: false,
 };
@@ -104,6 +108,7 @@ const V4_1: Behaviour = Behaviour {
     heartbeat_waits_half_session: false,
     upgrades_static_quorum: true,
     has_broker_state_metrics: true,
+    boots_with_dynamic_configs: true,
     ..V4_0
 };
 const V4_3: Behaviour = Behaviour {

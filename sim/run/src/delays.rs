@@ -44,12 +44,11 @@ fn size(bytes: u64) -> String {
     }
 }
 
-fn load_detail(plan: &Plan, host: HostId, load: &Load, bytes: u64, time: Duration) -> String {
+fn load_detail(plan: &Plan, load: &Load, bytes: u64, threads: u32, time: Duration) -> String {
     let need = format!("{} need {}", size(bytes), seconds(time.as_micros() as u64));
     match load {
         Load::Logs => format!(
-            "{need} with num.recovery.threads.per.data.dir={} at an assumed recovery_rate of {}/s each",
-            plan.hosts[host.0 as usize].config.typed().recovery_threads,
+            "{need} with num.recovery.threads.per.data.dir={threads} at an assumed recovery_rate of {}/s each",
             size(plan.data.recovery_rate)
         ),
         Load::Coordinator(_) => format!(
@@ -86,12 +85,12 @@ impl DelayMeter {
 
     fn node(&mut self, plan: &Plan, host: HostId, observation: &Observation, at: Instant) {
         match observation {
-            Observation::LoadStarted { load, bytes, time } => self.start(
+            Observation::LoadStarted { load, bytes, threads, time } => self.start(
                 plan,
                 host,
                 Work::Load(load.clone()),
                 at,
-                load_detail(plan, host, load, *bytes, *time),
+                load_detail(plan, load, *bytes, *threads, *time),
             ),
             Observation::LoadEnded { load, is_finished } => {
                 self.end_one(host, &Work::Load(load.clone()), at, *is_finished)

@@ -90,6 +90,9 @@ impl BrokerLink {
         self.unpublished = Some(MetadataDelta::between(&broker.image, &image));
         broker.image = image;
         self.publish(broker, now, disk, out);
+        if broker.replica.config().release.behaviour().boots_with_dynamic_configs {
+            broker.configure_recovery(self.node_id);
+        }
     }
 
     /// Lets the replicas lead and follow, once the broker has registered and recovered its logs.

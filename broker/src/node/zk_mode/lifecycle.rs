@@ -203,10 +203,15 @@ impl Lifecycle {
                 detail: Some("it could not connect to ZooKeeper at startup"),
             }),
             State::Joining(task) => match task.poll()? {
-                Ok(cluster_id) => check_cluster_id(cluster_id, broker, cx),
+                Ok(cluster_id) => check_cluster_id(cluster_id, cx),
                 Err(_) => self.join(broker, cx),
             },
-            State::Recovering if has_configs && broker.is_recovered() => {
+            State::Recovering if has_configs => {
+                broker.configure_recovery(cx.config.node_id);
+                broker.start_recovery(cx.now, cx.out);
+                if !broker.is_recovered() {
+                    return None;
+                }
                 self.register();
                 State::Registering
             }
@@ -259,7 +264,7 @@ fn stored_cluster_id(cx: &Context<'_>) -> Option<Bytes> {
 }
 
 /// Compares ZooKeeper's cluster id with the one on the disk, or stores it. Returns the next state.
-fn check_cluster_id(id: String, broker: &mut BrokerRole, cx: &mut Context<'_>) -> State {
+fn check_cluster_id(id: String, cx: &mut Context<'_>) -> State {
     match stored_cluster_id(cx) {
         Some(stored) if stored != id => {
             let detail =
@@ -274,6 +279,5 @@ fn check_cluster_id(id: String, broker: &mut BrokerRole, cx: &mut Context<'_>) -
             }
         }
     }
-    broker.start_recovery(cx.now, cx.out);
     State::Recovering
 }

@@ -53,9 +53,10 @@ impl LogDirMoves {
                     continue;
                 }
                 if is_unfinished_copy(log_dir, &log.id().partition, disk)
-                    && let Ok(future) = FutureLog::begin(log, log_dir, disk)
+                    && let Ok(future) = FutureLog::resume(log, log_dir, disk)
                 {
                     moves.futures.insert(*key, future);
+                    continue;
                 }
                 match log.write_partition_metadata(disk) {
                     Ok(after) => moves.leftovers.push(Leftover {

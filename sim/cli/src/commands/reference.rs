@@ -504,6 +504,9 @@ fn releases() -> String {
     behaviour("a heartbeat times out after half a session, and not after one interval", |release| {
         release.heartbeat_waits_half_session
     });
+    behaviour("log recovery uses the dynamic configs of the metadata snapshot", |release| {
+        release.boots_with_dynamic_configs
+    });
     behaviour("ZooKeeper mode is simulated", |release| release.has_zookeeper_mode);
     behaviour(
         "bug KAFKA-20734: a partition without a leader gets no transaction marker; simulated, with the cause `marker-skipped`",

@@ -135,6 +135,12 @@ impl<T> ClusterClient<T> {
         self.metadata.forget_brokers();
     }
 
+    /// Starts again from `bootstrap.servers`, as a new client does. Requests in flight get no outcome.
+    pub fn reset(&mut self, now: Instant, out: &mut Outputs) {
+        self.network.close_all(out);
+        self.metadata.reset(now);
+    }
+
     /// Sets whether Metadata requests ask the broker to create missing topics (`auto.create.topics.enable`).
     pub fn allow_topic_creation(&mut self, is_allowed: bool) {
         self.metadata.creates_topics = is_allowed;

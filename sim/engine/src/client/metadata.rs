@@ -311,6 +311,16 @@ impl Metadata {
         self.needs_update = true;
     }
 
+    /// Discards the brokers, the topics and the request in flight, and makes a refresh due.
+    pub fn reset(&mut self, now: Instant) {
+        self.forget_brokers();
+        self.forget_topics();
+        self.is_in_flight = false;
+        self.attempts = 0;
+        self.not_before = now;
+        self.waiting_since = None;
+    }
+
     /// Applies a Metadata response and returns the brokers' addresses.
     pub fn on_response(
         &mut self,

@@ -306,6 +306,13 @@ impl<T> Network<T> {
         }
     }
 
+    /// Closes all connections, and forgets their requests and backoffs.
+    pub fn close_all(&mut self, out: &mut Outputs) {
+        self.peers.clear();
+        let connections = std::mem::take(&mut self.by_connection);
+        out.effects.list.extend(connections.keys().map(|&connection| Effect::Close { connection }));
+    }
+
     /// Has the open connection to a node closed at the next timer, which is due at once. Its requests then fail
     /// (`ConsumerNetworkClient.disconnectAsync`).
     pub fn close(&mut self, node: NodeId, now: Instant) {

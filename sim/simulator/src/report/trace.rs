@@ -408,7 +408,7 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::ReplicaThrottled { log, follower, side, rate } => {
             (Debug, format!("{log} on broker {follower} is throttled by {}={rate}", side.rate_config()))
         }
-        Observation::LoadStarted { load, bytes, time } => {
+        Observation::LoadStarted { load, bytes, time, .. } => {
             (Info, format!("starts {load}: {bytes} bytes in {} ms", time.as_millis()))
         }
         Observation::LoadEnded { load, is_finished: true } => (Info, format!("finishes {load}")),

@@ -134,14 +134,12 @@ impl Producer {
     }
 
     /// Restarts as a new producer with the same transactional id, which is the only recovery from
-    /// [`TransactionStage::Fenced`].
-    ///
-    /// Differs from Kafka (affects results): a producer that replaces a fenced one keeps its connections and its
-    /// metadata. A new `KafkaProducer` needs a broker of `bootstrap.servers`.
+    /// [`TransactionStage::Fenced`]. Like a new `KafkaProducer`, it needs a broker of `bootstrap.servers`.
     pub fn restart(&mut self, now: Instant, out: &mut Outputs) {
         self.transactions = self.transactions.as_ref().map(TransactionManager::restarted);
         self.sequences = Some(Sequences::default());
         self.drop_batches(true, ClientError::Closed, out);
+        self.cluster.reset(now, out);
         self.pump(now, out);
     }
 
