@@ -9,6 +9,7 @@
 //! and new records in one file. Rolling, retention, compaction and uploads treat both files as one segment. Reading
 //! across that point takes one more fetch.
 
+use super::cleaner::Extent;
 use super::error::LogError;
 use super::partition_log::PartitionLog;
 use super::producers::ProducerStates;
@@ -26,11 +27,10 @@ impl PartitionLog {
     /// Truncates the log to `to`, lowers the high watermark if needed and rebuilds the producer state.
     ///
     /// If `to` is at or above the log end offset, only the epochs of leaders that never appended are removed.
-    /// If no record remains, the log is reset to the lower of `to` and its log start offset. Source:
-    /// `UnifiedLog.truncateTo`, LOG-6.
+    /// If `to` is in a gap that compaction has left, the log ends there. Otherwise, if no record remains, the log is
+    /// reset to the lower of `to` and its log start offset. Source: `UnifiedLog.truncateTo`, LOG-6.
     ///
-    /// Differs from Kafka: a truncation to an offset inside a batch or a gap is rounded down to the end of the
-    /// previous batch, which becomes the log end offset.
+    /// Differs from Kafka: a truncation to an offset inside a batch is rounded down to the start of that batch.
     ///
     /// # Errors
     ///
@@ -46,7 +46,9 @@ impl PartitionLog {
         let from = self.log_end_offset();
         let first = self.batch_summaries().next();
         self.forget_uploads_from(to);
-        if to < start || first.map_or(to < from, |first| to <= first.last_offset) {
+        let is_in_first_gap =
+            self.log_start < to && first.as_ref().is_none_or(|first| to <= first.base_offset);
+        if to < start || !is_in_first_gap && first.map_or(to < from, |first| to <= first.last_offset) {
             if self.remote.is_some() && to > start {
                 return self.truncate_to_remote_prefix(to, reason, disk, out);
             }
@@ -76,8 +78,15 @@ impl PartitionLog {
             self.sync.note_directory_change();
         }
         let write = self.sync.next_write();
-        self.active_mut().truncate(to, write, disk)?;
-        if was_cleaned {
+        let active = self.active_mut();
+        let end = active.index.get(active.find(to)).map_or(to, |entry| entry.header.base_offset.min(to));
+        let generation = active.extent.map_or(active.name.generation, |extent| extent.generation);
+        active.truncate(to, write, disk)?;
+        let ends_in_gap = active.next_offset() < end;
+        if ends_in_gap {
+            active.extent = Some(Extent { end, generation, digest: active.digest() });
+        }
+        if was_cleaned || ends_in_gap {
             self.write_extents(None, disk)?;
         }
         Ok(())

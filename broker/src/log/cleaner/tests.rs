@@ -101,12 +101,13 @@ fn crashes_at_any_step_lose_no_key_no_offset_and_no_epoch() {
 fn truncation_at_any_offset_aborts_the_pass_and_survives_a_restart() {
     for (steps, to) in (0..12).flat_map(|steps| (0..16).map(move |to| (steps, to))) {
         let mut log = compacted();
-        log.write(b"xaaaaayaaa", 0);
+        log.write(b"aaxaaayaaa", 0);
         log.clean(ALL).unwrap();
         log.write(b"zaaaaa", 0);
         log.clean(steps).unwrap();
         let mut expected = log.records();
         log.truncate(to);
+        assert_eq!(log.log.log_end_offset(), to, "also in a gap");
         assert_eq!(log.log.clean(NOW, &mut log.disk, &mut log.out), Ok(CleaningStatus::Finished));
         expected.retain(|(_, offset)| *offset < to);
         expected.push((b'n', log.log.log_end_offset()));
