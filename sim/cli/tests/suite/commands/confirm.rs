@@ -155,7 +155,8 @@ fn recorded_outages_are_within_a_second_of_the_range_of_30_seeds() {
     widths_ms.sort_unstable();
     let outages = widths_ms.len();
     let score = format!("{} of {outages} outages", outages - misses);
-    let width = format!("{:.1} s wide", widths_ms[outages / 2] as f64 / 1_000.0);
+    let width = format!("about {:.0} s wide", widths_ms[outages / 2] as f64 / 1_000.0);
+    println!("{score}, {width}");
     assert_has(&read(&root(), "docs/concepts/fidelity.md"), &[&score, &width]);
 }
 
