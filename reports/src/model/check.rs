@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CauseKind, Offset, PartitionName};
+use super::{Anomaly, CauseKind, Offset, PartitionName};
 
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +30,9 @@ pub struct Check {
     /// The documented behaviours of Kafka that explain the anomalies that this check found.
     #[serde(default)]
     pub causes: Vec<CauseKind>,
+    /// The kinds of the entries that it has added to the report's `anomalies`. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub anomalies: Vec<Anomaly>,
     /// The cases that the check could not verify, counted by reason.
     #[serde(default)]
     pub skipped: Vec<Skipped>,
@@ -40,6 +43,13 @@ pub struct Check {
     pub further_violations: Vec<String>,
     /// The evidence for the first violation; null if the check is not violated.
     pub witness: Option<Witness>,
+}
+
+impl Check {
+    /// Returns whether the check has found harm or a violation, at whatever level.
+    pub fn has_finding(&self) -> bool {
+        matches!(self.result, CheckResult::Violated | CheckResult::Harm)
+    }
 }
 
 /// The cases, such as records or offsets, that a check could not verify for one reason.
@@ -59,7 +69,7 @@ pub struct Skipped {
 pub enum CheckLevel {
     /// A violation fails the run.
     Error,
-    /// A violation is reported but does not affect the verdict.
+    /// A violation makes a run that passes begin with `WARNING`.
     Warn,
     /// The check is only a measurement.
     Info,

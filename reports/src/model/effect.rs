@@ -192,6 +192,8 @@ pub enum EffectKind {
     Unsettled,
     /// An event has taken a partition, a group or a producer out of Kafka's guarantees, so an invariant was not checked.
     NotChecked,
+    /// A check at level `warn` is violated, or a check has found something that harms no record and has no other effect.
+    CheckFinding,
     /// A client has created a deleted topic again.
     Recreated,
     /// Running members could not join their group.
@@ -303,6 +305,7 @@ impl EffectKind {
             EffectKind::Exit => "exited",
             EffectKind::StuckOperation | EffectKind::Unsettled => "stuck",
             EffectKind::NotChecked => "not checked",
+            EffectKind::CheckFinding => "found by a check",
             EffectKind::Recreated => "re-created",
             EffectKind::Refused => "refused",
             EffectKind::Evicted => "evicted",

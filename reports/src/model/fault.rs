@@ -26,6 +26,15 @@ pub struct Fault {
     pub fired_at_us: u64,
     /// The time at which the fault ended; null if it has no end or had not ended.
     pub healed_at_us: Option<u64>,
+    /// If the operator was still busy when this action was due: the `id` of the action before it. Otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waited_for: Option<String>,
+    /// With `waited_for`: the time at which the operator began this action; absent if it never did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_at_us: Option<u64>,
+    /// The time at which an operator's request succeeded or was refused; otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub completed_at_us: Option<u64>,
     /// The error with which Kafka refused an operator's request, e.g. `INVALID_UPDATE_VERSION`; otherwise absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,

@@ -25,6 +25,9 @@ pub struct HistoryReport {
     pub reads: u64,
     /// The number of lines that record the start or end of a fault.
     pub faults: u64,
+    /// The number of lines that were ignored, because their kind is unknown or their operation does not concern records.
+    #[serde(default)]
+    pub ignored_lines: u64,
     /// The reasons why the verdict is uncertain, one sentence each.
     pub uncertainties: Vec<String>,
     /// The number of anomalies of each name and severity, most severe first.

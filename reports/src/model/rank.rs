@@ -19,7 +19,8 @@ pub fn rank(effect: &RunEffect) -> impl Ord + use<> {
         EffectKind::NoUploads if effect.level == EffectLevel::Warning => (3, None),
         _ => (class_without_anomaly(effect), None),
     };
-    (effect.level, class, anomaly, effect.unit, Reverse((effect.is_permanent, effect.size)))
+    let is_requested = effect.kind == EffectKind::Deleted;
+    (effect.level, class, is_requested, anomaly, effect.unit, Reverse((effect.is_permanent, effect.size)))
 }
 
 /// Returns the class in [`rank`] of an effect that does no harm to records.

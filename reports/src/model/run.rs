@@ -234,7 +234,8 @@ impl Report {
 
     /// Returns whether the acknowledged records were verified, and the run had no anomaly and dropped no record.
     pub fn is_intact(&self) -> bool {
-        let is_durable = self.has_held("acked-writes-durable");
+        let is_durable = self.has_held("acked-writes-durable")
+            && self.ledger.as_ref().is_none_or(|ledger| ledger.lost == 0);
         let has_harm = !self.anomalies.is_empty() || !self.clients.dropped_records.is_empty();
         let has_open_windows =
             self.clients.streams.values().any(|stream| stream.records_in_open_windows != 0);

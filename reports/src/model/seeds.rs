@@ -37,9 +37,9 @@ pub enum ResultKind {
     ExpectedViolation,
     /// The run had harm that the scenario expects or accepts.
     ToleratedHarm,
-    /// No record was harmed, but an effect has the level `warning`.
+    /// No record was harmed, but an effect has the level `warning`, or a check has a finding.
     Warning,
-    /// No record was harmed.
+    /// No check has found anything.
     Pass,
     /// The expected finding is absent, but the scenario has `seeds = "some"` and another seed shows it.
     FoundByOtherSeed,
@@ -54,7 +54,8 @@ impl ResultKind {
         if report.has_unaccepted_harm() {
             return ResultKind::UnacceptedHarm;
         }
-        let has_warning = report.effects.iter().any(|effect| effect.level <= EffectLevel::Warning);
+        let has_warning = report.effects.iter().any(|effect| effect.level <= EffectLevel::Warning)
+            || report.checks.iter().any(super::Check::has_finding);
         match (report.verdict, report.outcome) {
             (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => ResultKind::Inconclusive,
             (_, Outcome::Unexpected) => ResultKind::Fail,

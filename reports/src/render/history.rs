@@ -14,9 +14,11 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
         Verdict::Pass if tolerates => {
             style.headline("PASS", Tone::Good, "only tolerated anomalies were found")
         }
-        Verdict::Pass => {
-            style.headline("PASS", Tone::Good, "nothing was lost, duplicated or reordered in this history")
-        }
+        Verdict::Pass => style.headline(
+            "PASS",
+            Tone::Good,
+            "nothing was lost, duplicated or reordered within each partition",
+        ),
         Verdict::Violation => style.headline("FAIL", Tone::Bad, worst),
         Verdict::Harm => {
             style.headline("HARM", Tone::Warning, &format!("{worst}; the configuration allows it"))
@@ -29,7 +31,11 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
     };
     let sizes = [(report.events, "event"), (report.sends, "send"), (report.reads, "read")];
     let sizes = sizes.map(|(count, noun)| counted(count, noun)).join(", ");
-    out += &format!("  {}   {sizes}\n", printable(&report.history));
+    let ignored = match report.ignored_lines {
+        0 => String::new(),
+        lines => format!(", {} ignored", counted(lines, "line")),
+    };
+    out += &format!("  {}   {sizes}{ignored}\n", printable(&report.history));
     for reason in report.uncertainties.iter().skip(usize::from(report.verdict == Verdict::Inconclusive)) {
         out += &style.wrapped("  ? ", Tone::Warning, reason);
     }

@@ -10,7 +10,7 @@ use super::style::{Style, Tone, columns, counted, printable, right};
 use super::verdict::VerdictLine;
 use super::{alerts, application, changes, details, measurements, notes, seeds, timeline, witness};
 use crate::model::{
-    ChangeStatus, EffectKind, EffectLevel, EffectSubject, Report, RunEffect, Verdict, scenario_key,
+    CauseKind, ChangeStatus, EffectKind, EffectLevel, EffectSubject, Report, RunEffect, Verdict, scenario_key,
 };
 use crate::time::{rounded_seconds, seconds};
 
@@ -308,20 +308,20 @@ fn advice(report: &Report, style: &Style) -> Section {
     section
 }
 
-/// Says how the scenario can accept the harm of all seeds that ran.
+/// Says how the scenario can accept the harm of all seeds that ran, unless some of it has no known cause.
 fn acceptance(report: &Report) -> Option<String> {
-    let mut found: BTreeSet<_> = report.harm().map(|harm| harm.anomaly).collect();
-    for effect in seeds::others(report).iter().flat_map(|other| &other.effects) {
-        found.extend(effect.kind.anomaly().filter(|anomaly| anomaly.is_harm()));
-    }
-    let words: Vec<_> = found.iter().map(|anomaly| anomaly.name()).collect();
+    let mut causes: BTreeSet<_> = report.harm().map(|harm| harm.cause).collect();
+    let effects = seeds::others(report).iter().flat_map(|other| &other.effects);
+    causes.extend(effects.filter(|effect| effect.kind.is_harm()).map(|effect| effect.cause));
     if !report.has_unaccepted_harm() {
         return None;
     }
     if report.effects.iter().any(|effect| effect.kind == EffectKind::MissingOutput) {
         return Some("if the application filters or aggregates its input: --guarantee none".to_owned());
     }
-    Some(format!("to accept it: [expect] accept = {words:?}"))
+    let known = causes.into_iter().map(|cause| cause.filter(|cause| *cause != CauseKind::Unknown));
+    let names: Vec<_> = known.map(|cause| cause.map(CauseKind::name)).collect::<Option<_>>()?;
+    Some(format!("to accept it: [expect] accept = {names:?}"))
 }
 
 /// Renders the commands that reproduce the run, and the path of its report.

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use super::style::Tone;
 use super::{named_events, witness};
 use crate::model::is_internal_topic;
-use crate::model::{ControllerOutage, Failover, Fault, IsrChange, Panic, Report, WaitReason};
+use crate::model::{
+    ControllerOutage, Failover, Fault, IsrChange, Panic, Report, UnfiredFault, UnfiredReason, WaitReason,
+};
 use crate::time::rounded_seconds;
 
 /// One line of the timeline.
@@ -183,7 +185,7 @@ fn panics(report: &Report) -> Vec<Entry> {
 
 /// Returns the entries for faults, elections and ISR changes.
 fn cluster_events(report: &Report) -> Vec<Entry> {
-    let mut entries: Vec<Entry> = report.faults.iter().flat_map(of_fault).collect();
+    let mut entries: Vec<Entry> = report.faults.iter().flat_map(|fault| of_fault(fault, report)).collect();
     // A `restart` fault has its own line, so omit the end of the crash or shutdown at the same time.
     let restarts: BTreeSet<u64> =
         report.faults.iter().filter(|fault| fault.kind == "restart").map(|fault| fault.fired_at_us).collect();
@@ -251,6 +253,9 @@ const OPERATORS: [&str; 12] = [
     "shutdown",
 ];
 
+/// The time from which the timeline says that the operator waits, in microseconds.
+const NOTABLE_WAIT_US: u64 = 2_000_000;
+
 /// Describes the end of a fault.
 fn end_of(fault: &Fault) -> &'static str {
     let (singular, several) = match fault.kind.as_str() {
@@ -273,14 +278,46 @@ fn end_of(fault: &Fault) -> &'static str {
 }
 
 /// Returns an entry for the start of a fault, and one for its end if it ended.
-fn of_fault(fault: &Fault) -> Vec<Entry> {
+fn of_fault(fault: &Fault, report: &Report) -> Vec<Entry> {
     let node = if OPERATORS.contains(&fault.kind.as_str()) { "operator" } else { "fault" };
     let description = match &fault.refused {
         Some(error) => format!("{}: refused with {error}", fault.description),
         None => fault.description.clone(),
     };
-    let start = Entry::new(fault.fired_at_us, Some(fault.event), Priority::Fault, node, description);
-    let mut entries = vec![Entry { is_fault: true, tone: Tone::Warning, ..start }];
+    let action = |t_us, event, text| Entry {
+        is_fault: true,
+        tone: Tone::Warning,
+        ..Entry::new(t_us, event, Priority::Fault, node, text)
+    };
+    let mut entries = Vec::new();
+    let mut start = (fault.fired_at_us, Some(fault.event));
+    if let Some(previous) = &fault.waited_for
+        && fault.started_at_us.is_none_or(|at| at - fault.fired_at_us >= NOTABLE_WAIT_US)
+    {
+        let text = format!("waits for `{previous}` to complete, before: {}", fault.description);
+        entries.push(action(fault.fired_at_us, Some(fault.event), text));
+        let Some(started_at_us) = fault.started_at_us else { return entries };
+        start = (started_at_us, None);
+    }
+    let (t_us, event) = start;
+    let is_unfinished =
+        |unfired: &UnfiredFault| unfired.id == fault.id && unfired.reason == UnfiredReason::Unfinished;
+    match fault.completed_at_us.filter(|at| at - t_us >= NOTABLE_WAIT_US) {
+        Some(at) => {
+            entries.push(action(t_us, event, format!("{description}; waits {}", rounded_seconds(at - t_us))));
+            entries.push(Entry::new(
+                at,
+                None,
+                Priority::Healing,
+                node,
+                format!("`{}` is complete", fault.id),
+            ));
+        }
+        None if fault.completed_at_us.is_none() && report.run.unfired_faults.iter().any(is_unfinished) => {
+            entries.push(action(t_us, event, format!("{description}; waits until the run ends")));
+        }
+        None => entries.push(action(t_us, event, description)),
+    }
     if let Some(t_us) = fault.healed_at_us {
         let targets: Vec<&str> = fault.targets.iter().map(String::as_str).collect();
         let targets = super::style::list(&targets);

@@ -8,9 +8,16 @@ pub(super) const EXPECTED_VIOLATION: &str = "EXPECTED VIOLATION";
 /// The lowest exit code that means that the run itself is unreliable.
 const NONDETERMINISM: u8 = 3;
 
-/// The anomaly that each check rules out. The verdict mentions only those whose check held.
-const RULED_OUT: [(&str, &str); 3] =
-    [("acked-writes-durable", "lost"), ("no-duplicates", "duplicated"), ("producer-order", "reordered")];
+/// The anomaly that each check rules out, as a participle and as a noun. The verdict mentions only those whose check held.
+const RULED_OUT: [(&str, &str, &str); 3] = [
+    ("acked-writes-durable", "lost", "loss"),
+    ("no-duplicates", "duplicated", "duplicates"),
+    ("producer-order", "reordered within each partition", "reordering within each partition"),
+];
+/// The checks that look for lost records. The second has those of `acks=0`.
+const OF_LOSS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
+/// What the line of a run without any fault begins with.
+const NO_FAULT: &str = "no fault injected";
 
 /// The first line of a summary.
 pub(crate) struct VerdictLine {
@@ -30,7 +37,7 @@ impl VerdictLine {
             full.cloned().into_iter().chain([short.to_owned()]).collect()
         };
         let result = ResultKind::of(report);
-        let texts = match result {
+        let mut texts: Vec<String> = match result {
             ResultKind::Fail if report.exit_code >= NONDETERMINISM => {
                 or(report.run.warnings.last(), "internal error in kafkasim")
             }
@@ -50,6 +57,9 @@ impl VerdictLine {
                 None => with_missing_reports(of_effects(report), report),
             },
         };
+        if report.faults.is_empty() && report.exit_code < NONDETERMINISM {
+            texts = texts.iter().map(|text| format!("{NO_FAULT}; {text}")).collect();
+        }
         let tone = match result {
             ResultKind::Fail => Tone::Bad,
             ResultKind::Pass => Tone::Good,
@@ -150,13 +160,15 @@ fn of_effects(report: &Report) -> Vec<String> {
     let scope = scope(report);
     let first = || (!report.effects.is_empty()).then(|| effects::total(0, report));
     let Some(mut worst) = effects::worst_harm(report).or_else(first) else {
-        let held = RULED_OUT.iter().filter(|(name, _)| report.has_held(name));
-        let words: Vec<&str> = held.map(|(_, word)| *word).collect();
-        return vec![match &words[..] {
+        let held = RULED_OUT.iter().filter(|(name, ..)| report.has_held(name));
+        let (participles, nouns): (Vec<&str>, Vec<&str>) =
+            held.map(|(_, participle, noun)| (participle, noun)).unzip();
+        let rule_out = |start: &str, words: &[&str]| match words {
             [] => "all applicable checks held".to_owned(),
-            [only] => format!("no records {only}{scope}"),
-            [others @ .., last] => format!("no records {} or {last}{scope}", others.join(", ")),
-        }];
+            [only] => format!("{start} {only}{scope}"),
+            [others @ .., last] => format!("{start} {} or {last}{scope}", others.join(", ")),
+        };
+        return vec![rule_out("no records", &participles), rule_out("no", &nouns)];
     };
     let sizes = sizes_on_all_seeds(&worst, report);
     worst.description = effects::describe_range(&worst, &sizes);
@@ -194,7 +206,10 @@ fn scope(report: &Report) -> &'static str {
     let others = seeds::others(report);
     // With external clients, the seed does not decide the run.
     let may_be_lucky = others.is_empty() && !report.faults.is_empty() && report.clients.external.is_empty();
-    if !report.run.operations.pending.is_empty() {
+    let has_skipped = |check: &Check| OF_LOSS.contains(&check.name.as_str()) && !check.skipped.is_empty();
+    if report.checks.iter().any(has_skipped) {
+        " among those compared"
+    } else if !report.run.operations.pending.is_empty() {
         " so far"
     } else if may_be_lucky || report.is_intact() && others.iter().any(|other| !other.is_intact) {
         " on this seed"

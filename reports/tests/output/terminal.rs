@@ -3,8 +3,8 @@
 use super::support;
 use diagnosis::effects::{self, Limits};
 use kafkasim_reports::model::{
-    Anomaly, Availability, Failover, Fault, HarmSubject, IsrChange, Outcome, Panic, PartitionName, Report,
-    ResultKind, Seed, SuiteItem, SuiteReport, Verdict, Window,
+    Anomaly, Availability, Failover, Fault, HarmSubject, IsrChange, Ledger, Outcome, Panic, PartitionName,
+    Report, ResultKind, Seed, SuiteItem, SuiteReport, Verdict, Window,
 };
 use kafkasim_reports::render::{self, Style};
 use serde_json::json;
@@ -54,7 +54,7 @@ fn unexpected_explained_loss() {
 #[test]
 fn metadata_loss_is_reported_as_loss_of_acknowledged_records() {
     let mut report = support::explained_loss();
-    report.clients.acked = 100;
+    report.ledger = Some(Ledger { lost: 100, ..Ledger::default() });
     report.anomalies[0].subject = HarmSubject::MetadataLog;
     let text = summary(&report, &Style { width: 160, ..narrow() });
     assert!(text.contains("lost its metadata, and 100 acknowledged records"), "{text}");
@@ -338,13 +338,13 @@ fn accepted_harm_does_not_begin_with_pass() {
 }
 
 #[test]
-fn the_remedy_and_the_json_say_duplicated() {
+fn the_summary_and_the_json_say_duplicated() {
     let mut report = support::explained_loss();
     report.run.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
     report.anomalies[0].anomaly = Anomaly::Duplicated;
     let text = unwrapped(&report, true);
-    assert!(text.contains("accept = [\"duplicated\"]"), "{text}");
+    assert!(text.contains("61 records duplicated"), "{text}");
     assert_eq!(serde_json::to_string(&Anomaly::Duplicated).unwrap(), "\"duplicated\"");
 }
 

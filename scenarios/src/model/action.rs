@@ -185,7 +185,7 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
     action(
         "heal",
         Kind::Ids,
-        "Action: active faults are undone: \"all\", or those with the given ids.",
+        "Action: active faults are undone: those with the given ids, or all with `heal = \"all\"`.",
         |walk, node| walk.heal(node).map(|heal| FaultAction::Heal { heal }),
     ),
     action(

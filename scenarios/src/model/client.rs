@@ -28,7 +28,7 @@ table! {
         rate: Value<Rate> = rate_draw() as RateDraw, "50/s", Value::Fixed(Rate::per_second(50));
         /// Distribution of record keys.
         keys: Keys = keys() as Keys, "none", Keys::None;
-        /// Text of the keys, in which `{n}` is the number of the key. `key-order` checks only the default.
+        /// Text of the keys, in which `{n}` is the number of the key.
         key_format: Option<String> = text() as Text, "k{n}";
         /// Size of values in bytes.
         value_bytes: SizeRange = size() as Size, "100", SizeRange { min: 100, max: 100 };

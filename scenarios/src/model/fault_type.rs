@@ -9,6 +9,9 @@ macro_rules! fault_types {
         pub enum FaultType { $(#[doc = concat!("`", $key, "`.")] $variant,)+ }
 
         impl FaultType {
+            /// Every fault type.
+            pub const ALL: &[FaultType] = &[$(FaultType::$variant),+];
+
             /// Returns the key that names the type in a file.
             pub fn key(self) -> &'static str {
                 match self { $(FaultType::$variant => $key),+ }

@@ -50,7 +50,7 @@ pub enum Level {
     /// A violation fails the run.
     #[default]
     Error,
-    /// A violation is reported but does not change the verdict.
+    /// A violation gives `WARNING`, with exit code 0.
     Warn,
     /// The check is not evaluated.
     Off,
@@ -112,12 +112,29 @@ table! {
 impl Expect {
     /// Returns the limits that are set, each with its key. They are bounds of the check `within-limits`.
     pub fn limits(&self) -> impl Iterator<Item = (&'static str, Bound)> {
+        // The verdict reads the keys that are no limits.
+        let Expect {
+            max_unavailable,
+            max_lag,
+            max_dropped,
+            max_exits,
+            max_stuck,
+            verdict: _,
+            check: _,
+            partition: _,
+            count: _,
+            seeds: _,
+            reach: _,
+            accept: _,
+            accepts_unfired: _,
+            alerts: _,
+        } = self;
         let all = [
-            ("max_unavailable", self.max_unavailable.map(Bound::Duration)),
-            ("max_lag", self.max_lag.map(Bound::Count)),
-            ("max_dropped", self.max_dropped.map(Bound::Count)),
-            ("max_exits", self.max_exits.map(Bound::Count)),
-            ("max_stuck", self.max_stuck.map(Bound::Count)),
+            ("max_unavailable", max_unavailable.map(Bound::Duration)),
+            ("max_lag", max_lag.map(Bound::Count)),
+            ("max_dropped", max_dropped.map(Bound::Count)),
+            ("max_exits", max_exits.map(Bound::Count)),
+            ("max_stuck", max_stuck.map(Bound::Count)),
         ];
         all.into_iter().filter_map(|(name, limit)| Some((name, limit?)))
     }

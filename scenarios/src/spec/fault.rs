@@ -21,7 +21,7 @@ pub(crate) static PHASE: TableSpec = TableSpec {
             "heal",
             Kind::Ids,
             "in the settle phase, all faults except node stops without `for`; in other phases, none",
-            "The faults that are healed when the phase begins: \"all\" or fault ids.",
+            "The faults that are healed when the phase begins: fault ids, or `heal = \"all\"`.",
         ),
     ],
 };

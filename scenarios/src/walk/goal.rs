@@ -107,6 +107,12 @@ impl Walk<'_> {
             }
             _ => {}
         }
+        for key in ["count", "partition"] {
+            if let (Some(entry), None) = (fields.table.get(key), fields.table.get("check")) {
+                let finding = Diagnostic::error("scn::stray_key", format!("`{key}` requires `check`"));
+                self.report(finding.at(entry.key_span, "").help("name the check whose finding it describes"));
+            }
+        }
         if let (Some(entry), Some("violation" | "inconclusive")) = (fields.table.get("alerts"), verdict) {
             let message = "`alerts` requires `verdict = \"pass\"` or `\"harm\"`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));

@@ -21,6 +21,8 @@ pub struct History {
     pub(super) observations: Vec<Observation>,
     pub(super) texts: Vec<String>,
     pub(super) faults: u64,
+    /// The number of lines of an unknown kind, or with an operation that does not concern records.
+    pub(super) ignored_lines: u64,
     /// Whether the recorder reports each partition's final log end offset in [`Key::log_end`].
     pub(super) reports_log_ends: bool,
     /// Whether the history file is incomplete: its header announces a final `end` line, which is missing.

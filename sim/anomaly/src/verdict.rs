@@ -42,6 +42,7 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
         unknown_sends: unknown.map(|(op, _)| op.sends.len() as u64).sum(),
         reads: ops().map(|op| op.reads.len() as u64).sum(),
         faults: history.faults,
+        ignored_lines: history.ignored_lines,
         uncertainties: unsure,
         counts,
         anomalies,

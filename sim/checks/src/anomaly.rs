@@ -348,6 +348,8 @@ pub struct ObservedAnomaly {
     pub is_indeterminate: bool,
     /// Whether it is harm although its check is an invariant, like the loss of a record with `acks=1`.
     pub is_harm: bool,
+    /// Whether another check reports it if a cause explains it, so that it matters only as a violation.
+    pub is_counted_elsewhere: bool,
     /// The number of records concerned.
     pub record_count: RecordCount,
     /// The event at which the anomaly happened, if that is before it was detected. Only a cause that had
@@ -386,6 +388,7 @@ impl ObservedAnomaly {
             is_passed: false,
             is_indeterminate: false,
             is_harm: false,
+            is_counted_elsewhere: false,
             record_count: RecordCount::Fixed(1),
             occurred_at: None,
             since: None,
@@ -394,6 +397,11 @@ impl ObservedAnomaly {
             detail: String::new(),
             application_error: None,
         }
+    }
+
+    /// Leaves it to another check if a cause explains it.
+    pub fn counted_elsewhere(self) -> ObservedAnomaly {
+        ObservedAnomaly { is_counted_elsewhere: true, ..self }
     }
 
     /// Returns whether it is work that a client or a partition has left undone, rather than done wrongly.

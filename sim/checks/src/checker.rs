@@ -13,6 +13,7 @@ use state::{CheckerConfig, EndOfRun, EventView, Model, ModelStep};
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Subject};
 use crate::causes::{Causes, Observed};
 use crate::harm::label::ExplainedAnomalies;
+use crate::invariants::log::report_unchecked_losses;
 use crate::measure::{Meter, MeterObserver};
 use crate::{
     CHECKS, CheckDefinition, CheckResult, Coverage, Finding, Findings, Interest, Level, Measurements,
@@ -28,23 +29,26 @@ enum ClusterViolation {
 /// The check that reports a quorum which never formed.
 const QUORUM_FORMATION_CHECK: &str = "quorum-leader-elected";
 
+/// The check that reports lost records after the checks have stopped.
+const DURABILITY_CHECK: &str = "acked-writes-durable";
+
 /// The check that reports [`METADATA_LOST`] for all checks.
 const OVERALL_CHECK: &str = "liveness";
 /// The reason why the checks stop when committed metadata is lost.
 ///
 /// Limit (checks): once the controller quorum or ZooKeeper has lost committed metadata, as after a restore
-/// from an old copy, no check runs for the rest of the run, nor on the final logs and results. The summary
-/// says so.
-const METADATA_LOST: &str = "the cluster lost its committed metadata, so all checks stopped there, and none \
-                             compared the final logs or results";
+/// from an old copy, no check runs for the rest of the run. Only the acknowledged records are looked for on the
+/// disks. The summary says so.
+const METADATA_LOST: &str = "the cluster lost its committed metadata, so all checks stopped there, and only \
+                             the acknowledged records were looked for on the disks";
 
 /// The reason why the checks stop when a follower cannot detect that it differs from its leader.
 ///
 /// Limit (ZooKeeper mode): all checks stop once replicas have diverged for good. That happens when a leader
 /// that lost records in a power loss restarts unnoticed, and writes their offsets again in the same leader
 /// epoch.
-const DIVERGED: &str =
-    "replicas diverged for good, so all checks stopped there, and none compared the final logs or results";
+const DIVERGED: &str = "replicas diverged for good, so all checks stopped there, and only the acknowledged records were \
+     looked for on the disks";
 
 /// The least time between two calls of [`Check::tick`].
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
@@ -133,7 +137,7 @@ pub struct Checker {
 impl Checker {
     /// Creates a checker for one run.
     pub fn new(config: CheckerConfig) -> Checker {
-        let is_enabled = |definition: &&CheckDefinition| config.plan.level(definition.name) != Level::Off;
+        let is_enabled = |definition: &&CheckDefinition| definition.level(&config) != Level::Off;
         let checker = |definition: &'static CheckDefinition| ActiveCheck {
             definition,
             check: (definition.new)(&config),
@@ -174,7 +178,7 @@ impl Checker {
     /// Processes one event. Does nothing once the cluster has lost its committed metadata, or replicas have diverged.
     pub fn observe(&mut self, event: &TraceEvent, observer: &mut dyn MeterObserver) {
         if self.stopped_at.is_some() {
-            return self.model.count_sends(event);
+            return self.model.observe_unchecked(event);
         }
         let mut step = ModelStep::default();
         self.model.observe(event, &mut step);
@@ -276,13 +280,23 @@ impl Checker {
     /// Returns whether any check of level `error` has been violated so far.
     pub fn has_violation(&self) -> bool {
         let config = self.model.config();
-        self.checks.iter().any(|checker| {
-            checker.findings.count > 0 && config.plan.level(checker.definition.name) == Level::Error
-        })
+        self.checks
+            .iter()
+            .any(|checker| checker.findings.count > 0 && checker.definition.level(config) == Level::Error)
     }
 
-    /// Reports that the checks stopped before the end of the run.
-    fn finish_stopped(&mut self) {
+    /// Returns whether the checks have stopped, so that only the disks show what has become of the records.
+    pub fn has_stopped(&self) -> bool {
+        self.stopped_at.is_some()
+    }
+
+    /// Reports that the checks stopped at this event, and the acknowledged records that are on no disk at the end.
+    fn finish_stopped(&mut self, stopped_at: u64, end: &EndOfRun) {
+        self.model.close_unchecked_ledger(end);
+        for checker in self.checks.iter_mut().filter(|checker| checker.definition.name == DURABILITY_CHECK) {
+            report_unchecked_losses(stopped_at, self.diverged.as_ref(), &self.model, &mut checker.findings);
+            checker.classify_anomalies(&end.as_event(), &self.model, &self.causes);
+        }
         let has_anomaly = self.checks.iter().any(|checker| !checker.explained.harms.is_empty());
         let reason = if self.diverged.is_some() { DIVERGED } else { METADATA_LOST };
         for checker in self.checks.iter_mut().filter(|checker| checker.definition.name != WITHIN_LIMITS) {
@@ -298,8 +312,8 @@ impl Checker {
     }
 
     fn finish_checks(&mut self, end: &EndOfRun) {
-        if self.stopped_at.is_some() {
-            return self.finish_stopped();
+        if let Some(stopped_at) = self.stopped_at {
+            return self.finish_stopped(stopped_at, end);
         }
         self.model.finish_external_clients();
         self.model.finish_stream_records(end);
@@ -368,7 +382,7 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     // The plan does not say which features external clients use.
     let is_used = |checker: &ActiveCheck| config.has_external_clients && checker.findings.evaluations > 0;
     let is_enabled = checker.as_ref().is_some_and(|checker| (definition.applies)(config) || is_used(checker));
-    let level = config.plan.level(definition.name);
+    let level = definition.level(config);
     let is_switched_off = level == Level::Off && (definition.applies)(config);
     let (found, explained) = checker.map(|checker| (checker.findings, checker.explained)).unwrap_or_default();
     let harmed = explained.harms.iter().map(|loss| loss.records).sum();

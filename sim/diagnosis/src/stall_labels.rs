@@ -6,10 +6,16 @@ use checks::{Cause, CheckResults, Harm, Measurements};
 use reports::model::{Anomaly, CauseKind, WaitReason};
 use state::Model;
 
-/// Replaces the cause `unknown` of each stall whose wait reason was measured. A fault that has been healed is no label.
+/// Replaces the cause `unknown` of each stall whose wait reason was measured. A fault that has been healed is no label,
+/// and neither is the wait of a group that violates `groups-read`: nothing in the run accounts for it.
 pub(crate) fn label(CheckResults { findings, measurements, .. }: &mut CheckResults, model: &Model) {
+    let violations =
+        findings.iter().filter(|finding| finding.check == "groups-read").flat_map(|found| &found.violations);
+    let stuck: Vec<Stalled> =
+        violations.filter_map(|violation| violation.group.clone().map(Stalled::Group)).collect();
+    let is_stuck = |loss: &Harm| matches!(&loss.cause, Cause::Unknown(Unknown { stalled: Some(who), .. }) if stuck.contains(who));
     for finding in findings.iter_mut().filter(|finding| finding.causes.contains(&CauseKind::Unknown)) {
-        for loss in &mut finding.harms {
+        for loss in finding.harms.iter_mut().filter(|loss| !is_stuck(loss)) {
             if let Some((wait, reason)) = wait_of(loss, measurements, model)
                 && (wait != WaitReason::Fault || model.has_active_fault())
             {

@@ -4,7 +4,7 @@ use broker::TRANSACTION_STATE_TOPIC;
 use broker::metadata::TRANSACTION_VERSION;
 use scenarios::model::{
     CommitPoint, Distribution, FaultAction, Group, Micros, Poison, Processing, Producer, RollingMode,
-    Scenario, SlowRecord,
+    Scenario, SlowRecord, Target,
 };
 use serde::{Deserialize, Serialize};
 
@@ -147,13 +147,31 @@ impl Plan {
         }
     }
 
-    /// Lets the producers that a fault shuts down by name exit, so that they can be started again.
+    /// Returns the clients that a target can stand for, also if chance or an earlier fault selects them.
+    fn possible_members(&self, target: &Target) -> Vec<HostId> {
+        match target {
+            Target::Random { of, .. } => self.possible_members(of),
+            Target::Union(one, other) => [self.possible_members(one), self.possible_members(other)].concat(),
+            Target::Minus(all, except) => {
+                let except = self.static_members(except);
+                self.possible_members(all).into_iter().filter(|host| !except.contains(host)).collect()
+            }
+            Target::Intersection(one, other) => {
+                let other = self.possible_members(other);
+                self.possible_members(one).into_iter().filter(|host| other.contains(host)).collect()
+            }
+            Target::Bound(_) => self.clients(),
+            _ => self.static_members(target),
+        }
+    }
+
+    /// Lets the producers that a fault can shut down exit, so that they can be started again.
     pub(super) fn plan_producer_exits(&mut self) {
         let targets = self.faults.iter().flat_map(|fault| match &fault.action {
             FaultAction::Shutdown { target, .. }
             | FaultAction::RollingRestart {
                 target, mode: RollingMode::Shutdown | RollingMode::Wipe, ..
-            } => self.static_members(target),
+            } => self.possible_members(target),
             _ => Vec::new(),
         });
         let targets: Vec<_> = targets.collect();

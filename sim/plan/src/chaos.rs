@@ -2,9 +2,9 @@
 
 use scenarios::faults::{self, HostFault};
 use scenarios::model::{
-    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ChaosStore, ClockFault, ClockMode, Distribution,
-    FaultAction, Halves, LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm,
-    Target,
+    Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,
+    ChaosShape, ChaosStore, ClockFault, ClockMode, Distribution, FaultAction, Halves, LinkEffect, LinkScope,
+    Links, MaxDown, MessageFilter, Micros, PartitionShape, Swarm, Target,
 };
 
 use super::build::random_index;
@@ -17,89 +17,99 @@ const MAX_FAULTS_PER_TYPE: usize = 5_000;
 
 /// Returns the limits of random faults. A replica-minority `max_down` refers to the smallest replication
 /// factor.
-pub(super) fn limits(scenario: &Scenario, plan_topics: &[super::PlannedTopic], seed: Seed) -> ChaosLimits {
-    let max_down = match &scenario.swarm.max_down {
+pub(super) fn limits(swarm: &Swarm, plan_topics: &[super::PlannedTopic], seed: Seed) -> ChaosLimits {
+    // `random_faults` reads the other keys.
+    let Swarm { keep_quorum, max_down, enable_each: _, rate_scale: _, at_points: _, points: _ } = swarm;
+    let max_down = match max_down {
         MaxDown::Count(count) => sample_value(count, &mut seed.stream("plan/swarm/max_down")),
         MaxDown::ReplicaMinority => {
             let smallest = plan_topics.iter().map(|topic| topic.replication_factor).min().unwrap_or(1);
             smallest.saturating_sub(1) / 2
         }
     };
-    ChaosLimits { keep_quorum: scenario.swarm.keep_quorum, max_down }
+    ChaosLimits { keep_quorum: *keep_quorum, max_down }
 }
 
 /// Generates all random faults, ordered by type and time. `horizon_us` is the maximum length of the run
 /// phases.
-pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<PlannedFault> {
-    let chaos = &scenario.chaos;
+pub(super) fn random_faults(chaos: &Chaos, swarm: &Swarm, plan: &Plan, horizon_us: u64) -> Vec<PlannedFault> {
+    let Chaos {
+        crash,
+        pause,
+        partition,
+        link,
+        hold,
+        metadata_lag,
+        fence,
+        shutdown,
+        wipe,
+        disk,
+        clock,
+        object_store,
+    } = chaos;
     let seed = plan.seed;
-    let scale = sample_value(&scenario.swarm.rate_scale, &mut seed.stream("chaos/rate_scale")).0.max(1);
-    let random_faults = FaultGenerator { seed, horizon_us, scale, swarm: &scenario.swarm };
+    let scale = sample_value(&swarm.rate_scale, &mut seed.stream("chaos/rate_scale")).0.max(1);
+    let random_faults = FaultGenerator { seed, horizon_us, scale, swarm };
     let mut all = Vec::new();
-    if let Some(crash) = &chaos.crash {
-        random_faults.kind("crash", crash.mean_every, &crash.down, &mut all, |rng| {
-            let target = weighted(&crash.targets, rng)?.clone();
-            Some(FaultAction::Crash { target, mode: *weighted(&crash.mode, rng)?, bind: None })
+    if let Some(ChaosCrash { targets, mean_every, mode, down, span: _ }) = crash {
+        random_faults.kind("crash", *mean_every, down, &mut all, |rng| {
+            let target = weighted(targets, rng)?.clone();
+            Some(FaultAction::Crash { target, mode: *weighted(mode, rng)?, bind: None })
         });
     }
-    if let Some(pause) = &chaos.pause {
-        random_faults.kind("pause", pause.mean_every, &pause.hold, &mut all, |rng| {
-            Some(faults::pause(weighted(&pause.targets, rng)?.clone()))
+    if let Some(ChaosPause { targets, mean_every, hold, span: _ }) = pause {
+        random_faults.kind("pause", *mean_every, hold, &mut all, |rng| {
+            Some(faults::pause(weighted(targets, rng)?.clone()))
         });
     }
-    if let Some(partition) = &chaos.partition {
+    if let Some(partition) = partition {
         random_faults.kind("partition", partition.mean_every, &partition.hold, &mut all, |rng| {
             Some(network_partition(*weighted(&partition.shapes, rng)?, partition, plan, rng))
         });
     }
-    if let Some(link) = &chaos.link {
+    if let Some(ChaosLink { mean_every, hold, effect, span: _ }) = link {
         let nodes = node_targets(plan);
-        random_faults.kind("link", link.mean_every, &link.hold, &mut all, |rng| {
+        random_faults.kind("link", *mean_every, hold, &mut all, |rng| {
             let (first, second) = two_of(&nodes, rng)?;
             let scope = LinkScope::Between { one: first, other: second };
-            Some(FaultAction::Link {
-                scope,
-                delay: link.effect.delay.clone(),
-                loss: link.effect.loss,
-                bandwidth: link.effect.bandwidth,
-            })
+            let LinkEffect { delay, loss, bandwidth } = effect.clone();
+            Some(FaultAction::Link { scope, delay, loss, bandwidth })
         });
     }
-    if let Some(hold) = &chaos.hold {
-        random_faults.kind("hold", hold.mean_every, &hold.hold, &mut all, |rng| {
-            let message = weighted(&hold.messages, rng)?.clone();
+    if let Some(ChaosHold { messages, mean_every, hold, span: _ }) = hold {
+        random_faults.kind("hold", *mean_every, hold, &mut all, |rng| {
+            let message = weighted(messages, rng)?.clone();
             Some(faults::hold(MessageFilter { nth: Some(1), ..message.into() }))
         });
     }
-    if let Some(disk) = &chaos.disk {
+    if let Some(ChaosDisk { targets, mode, mean_every, hold, span: _ }) = disk {
         let dirs = plan.first_broker_config().effective_log_dirs().to_vec();
-        random_faults.kind("disk", disk.mean_every, &disk.hold, &mut all, |rng| {
-            let target = weighted(&disk.targets, rng)?.clone();
-            let mode = *weighted(&disk.mode, rng)?;
+        random_faults.kind("disk", *mean_every, hold, &mut all, |rng| {
+            let target = weighted(targets, rng)?.clone();
+            let mode = *weighted(mode, rng)?;
             // The first directory stands for all of them.
             let drawn = if dirs.len() > 1 { random_index(dirs.len(), rng)? } else { 0 };
             let dir = (drawn > 0).then(|| dirs[drawn].clone());
             Some(faults::disk_failure(target, mode, dir))
         });
     }
-    if let Some(clock) = &chaos.clock {
+    if let Some(clock) = clock {
         random_faults.kind("clock", clock.mean_every, &clock.hold, &mut all, |rng| skew(clock, rng));
     }
-    if let Some(store) = &chaos.object_store {
+    if let Some(store) = object_store {
         random_faults
             .kind("object_store", store.mean_every, &store.hold, &mut all, |rng| store_fault(store, rng));
     }
     let nodes: [(&str, &Option<ChaosNodes>, HostFault); 4] = [
-        ("metadata_lag", &chaos.metadata_lag, faults::metadata_lag),
-        ("fence", &chaos.fence, faults::fence),
-        ("shutdown", &chaos.shutdown, faults::shutdown),
-        ("wipe", &chaos.wipe, faults::disk_loss),
+        ("metadata_lag", metadata_lag, faults::metadata_lag),
+        ("fence", fence, faults::fence),
+        ("shutdown", shutdown, faults::shutdown),
+        ("wipe", wipe, faults::disk_loss),
     ];
     for (kind, table, action) in nodes {
-        let Some(table) = table else { continue };
-        random_faults.kind(kind, table.mean_every, &table.hold, &mut all, |rng| {
-            Some(action(weighted(&table.targets, rng)?.clone()))
-        });
+        let Some(ChaosNodes { targets, mean_every, hold, span: _ }) = table else { continue };
+        random_faults
+            .kind(kind, *mean_every, hold, &mut all, |rng| Some(action(weighted(targets, rng)?.clone())));
     }
     all
 }
@@ -168,10 +178,11 @@ impl FaultGenerator<'_> {
 }
 
 fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
-    let target = weighted(&table.targets, rng)?.clone();
-    let index = random_index(table.calls.len(), rng)?;
-    let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[index..=index] };
-    let delay = match &table.delay {
+    let ChaosStore { targets, calls, delay, mean_every: _, hold: _, span: _ } = table;
+    let target = weighted(targets, rng)?.clone();
+    let index = random_index(calls.len(), rng)?;
+    let calls = if below(2, rng) == 0 { &calls[..] } else { &calls[index..=index] };
+    let delay = match delay {
         Some(delay) if below(2, rng) == 0 => Some(Micros(sample(delay, rng))),
         _ => None,
     };
@@ -179,14 +190,15 @@ fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> 
 }
 
 fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
-    let target = weighted(&table.targets, rng)?.clone();
-    let mode = *weighted(&table.mode, rng)?;
-    let by = Micros(sample(&table.by, rng));
+    let ChaosClock { targets, mode, by, drift, mean_every: _, hold: _, span: _ } = table;
+    let target = weighted(targets, rng)?.clone();
+    let mode = *weighted(mode, rng)?;
+    let by = Micros(sample(by, rng));
     Some(FaultAction::Clock(ClockFault {
         target,
         jump: (mode == ClockMode::Jump).then_some(by),
         back: (mode == ClockMode::Back).then_some(by),
-        drift: (mode == ClockMode::Drift).then(|| sample_value(&table.drift, rng)),
+        drift: (mode == ClockMode::Drift).then(|| sample_value(drift, rng)),
         freeze: mode == ClockMode::Freeze,
         bind: None,
     }))
@@ -199,11 +211,12 @@ fn network_partition(
     rng: &mut ChaCha8Rng,
 ) -> FaultAction {
     use scenarios::model::Direction::{Inbound, Outbound};
+    let ChaosPartition { targets, links, shapes: _, mean_every: _, hold: _, span: _ } = table;
     let nodes = || plan.servers_target();
     let any = || nodes().random(1);
     // Sample only the keys that the scenario has, so that an absent key does not shift other samples.
-    let target = table.targets.as_ref().and_then(|targets| weighted(targets, rng)).cloned();
-    let links = table.links.as_ref().and_then(|links| weighted(links, rng)).copied();
+    let target = targets.as_ref().and_then(|targets| weighted(targets, rng)).cloned();
+    let links = links.as_ref().and_then(|links| weighted(links, rng)).copied();
     let isolate = || PartitionShape::Isolate { isolate: target.unwrap_or_else(any), from: None };
     let (shape, one_way) = match shape {
         ChaosShape::Isolate => (isolate(), None),

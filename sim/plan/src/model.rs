@@ -681,6 +681,13 @@ impl Plan {
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name))).correcting(corrected)
     }
 
+    /// Returns the format of the keys that the writer with this number generates.
+    pub fn key_format(&self, writer: u32) -> &str {
+        let index = self.producers.binary_search_by_key(&writer, |producer| producer.number).ok();
+        let format = index.and_then(|index| self.producers[index].key_format.as_deref());
+        format.unwrap_or(crate::history::DEFAULT_KEY_FORMAT)
+    }
+
     /// Returns how strictly the correctness check with this id is enforced.
     pub fn level(&self, check: &str) -> Level {
         self.checks.levels.get(check).copied().unwrap_or_default()

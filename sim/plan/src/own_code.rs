@@ -1,6 +1,6 @@
 //! The instances of applications whose code a test supplies.
 
-use scenarios::model::{Distribution, OutputGuarantee, Scenario};
+use scenarios::model::{Application, Distribution, OutputGuarantee};
 use serde::{Deserialize, Serialize};
 
 use super::build::push_client;
@@ -35,25 +35,38 @@ pub struct PlannedApplication {
 
 /// Adds a host for each instance of the scenario's applications.
 pub(super) fn applications(
-    scenario: &Scenario,
+    tables: &[Application],
     seed: Seed,
     hosts: &mut Vec<PlannedHost>,
 ) -> Vec<PlannedApplication> {
     let mut all = Vec::new();
-    for table in &scenario.applications {
-        let count =
-            sample_value(&table.instances, &mut seed.stream(&format!("plan/client/{}/count", table.name)));
+    for table in tables {
+        // `group_id` reads `group`.
+        let Application {
+            name,
+            instances,
+            group: _,
+            reads,
+            writes,
+            dead_letters,
+            guarantee,
+            once,
+            finishes,
+            store_latency,
+            span: _,
+        } = table;
+        let count = sample_value(instances, &mut seed.stream(&format!("plan/client/{}/count", *name)));
         all.extend((0..count).map(|n| PlannedApplication {
-            host: push_client(hosts, format!("{}-{n}", table.name)),
-            name: table.name.clone(),
+            host: push_client(hosts, format!("{}-{n}", *name)),
+            name: name.clone(),
             group: table.group_id().to_owned(),
-            reads: table.reads.clone(),
-            writes: table.writes.clone(),
-            dead_letters: table.dead_letters.clone(),
-            guarantee: table.guarantee,
-            once: table.once,
-            finishes: table.finishes || table.once,
-            store_latency: table.store_latency.clone(),
+            reads: reads.clone(),
+            writes: writes.clone(),
+            dead_letters: dead_letters.clone(),
+            guarantee: *guarantee,
+            once: *once,
+            finishes: *finishes || *once,
+            store_latency: store_latency.clone(),
         }));
     }
     all

@@ -115,25 +115,41 @@ impl PlannedShareGroup {
 }
 
 fn work(table: &ShareGroup, plan: &Plan) -> Result<ShareWork, PlanError> {
-    let input = Input { group: &table.id, topics: &table.topics, producers: &plan.producers };
+    // `add_share_groups` reads the members and their configs, and `add_standby_clients` `standby`.
+    let ShareGroup {
+        id: group,
+        name: _,
+        standby: _,
+        members: _,
+        topics,
+        processing,
+        processing_per_record,
+        releases,
+        rejects,
+        poison,
+        slow_record,
+        renew_every,
+        commit_sync,
+        config: _,
+        span: _,
+    } = table;
+    let input = Input { group, topics, producers: &plan.producers };
     let id = |key, at| input.record(key, at);
     Ok(ShareWork {
-        processing: table.processing.clone(),
-        per_record: table.processing_per_record.unwrap_or_default(),
-        releases: table.releases,
-        rejects: table.rejects,
-        poison: table
-            .poison
+        processing: processing.clone(),
+        per_record: processing_per_record.unwrap_or_default(),
+        releases: *releases,
+        rejects: *rejects,
+        poison: poison
             .as_ref()
             .map(|poison| Ok((id("poison", poison.at)?, poison.on_failure)))
             .transpose()?,
-        slow_record: table
-            .slow_record
+        slow_record: slow_record
             .as_ref()
             .map(|slow| Ok((id("slow_record", slow.at)?, slow.takes, slow.once)))
             .transpose()?,
-        renew_every: table.renew_every,
-        commit_sync: table.commit_sync,
+        renew_every: *renew_every,
+        commit_sync: *commit_sync,
     })
 }
 
@@ -155,8 +171,12 @@ impl Plan {
     }
 
     /// Adds the share groups of a scenario, and the time that they may need to recover.
-    pub(super) fn add_share_groups(&mut self, scenario: &Scenario) -> Result<(), PlanError> {
-        for table in &scenario.share_groups {
+    pub(super) fn add_share_groups(
+        &mut self,
+        scenario: &Scenario,
+        tables: &[ShareGroup],
+    ) -> Result<(), PlanError> {
+        for table in tables {
             table.topics.iter().try_for_each(|topic| known_topic(scenario, &table.id, topic))?;
             let (of_group, of_client): (ConfigMap, ConfigMap) =
                 table.config.clone().into_iter().partition(|(name, _)| ShareGroup::is_group_config(name));

@@ -12,7 +12,7 @@ mod failover;
 use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
-use scenarios::model::{Micros, Mirror, PhaseEnd, Scenario, Span};
+use scenarios::model::{ClusterLink, Micros, Mirror, PhaseEnd, Scenario, Span};
 use serde::{Deserialize, Serialize};
 
 use super::build::{parse_configs, push_client};
@@ -222,18 +222,13 @@ impl Plan {
     }
 
     fn add_mirror(&mut self, mirror: &Mirror, sites: &mut Sites) -> Result<(), PlanError> {
-        let Mirror { name, from, to, .. } = mirror;
-        let count = sample_value(&mirror.nodes, &mut self.seed.stream(&format!("plan/client/{name}/count")));
+        let Mirror { name, from, to, nodes, config, span: _ } = mirror;
+        let count = sample_value(nodes, &mut self.seed.stream(&format!("plan/client/{name}/count")));
         let nodes: Vec<_> = (0..count).map(|n| push_client(&mut self.hosts, format!("{name}-{n}"))).collect();
         let from = sites.index_of(from);
         let to = sites.index_of(to);
         sites.all[to].hosts.extend(&nodes);
-        sites.mirrors.push(PlannedMirror {
-            from,
-            to,
-            nodes,
-            config: parse_configs(name, mirror.config.clone())?,
-        });
+        sites.mirrors.push(PlannedMirror { from, to, nodes, config: parse_configs(name, config.clone())? });
         Ok(())
     }
 
@@ -322,14 +317,13 @@ impl Sites {
                 phase.end = PhaseEnd::For { length: Micros(0) };
             }
         }
-        for link in &scenario.sites.links {
-            let [left, right] =
-                link.between.each_ref().map(|name| self.all[self.index_of(name)].hosts.clone());
+        for ClusterLink { between, latency, loss } in &scenario.sites.links {
+            let [left, right] = between.each_ref().map(|name| self.all[self.index_of(name)].hosts.clone());
             plans[0].infrastructure.network.links.push(PlannedLink {
                 one: left,
                 other: right,
-                latency: link.latency.clone(),
-                loss_ppm: link.loss.map(|loss| loss.0),
+                latency: latency.clone(),
+                loss_ppm: loss.map(|loss| loss.0),
             });
         }
     }

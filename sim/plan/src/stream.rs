@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, btree_map};
-use scenarios::model::{ConfigMap, ExceptionHandler, Field, Processing, Scenario, Stream};
+use scenarios::model::{ConfigMap, ExceptionHandler, Field, Processing, PullQueries, Scenario, Stream};
 use serde::{Deserialize, Serialize};
 use streams::format::Codec;
 use streams::{Topic, Topology};
@@ -214,22 +214,29 @@ pub(super) struct StreamPlanner<'a> {
 
 impl StreamPlanner<'_> {
     /// Adds the instances and topics of every application, and returns the clients that query them.
-    pub fn add(mut self, scenario: &Scenario, seed: Seed) -> Result<Vec<PlannedPullClient>, PlanError> {
+    pub fn add(
+        mut self,
+        scenario: &Scenario,
+        tables: &[Stream],
+        seed: Seed,
+    ) -> Result<Vec<PlannedPullClient>, PlanError> {
         let mut pull_clients = Vec::new();
-        for table in &scenario.streams {
+        for table in tables {
             let (topology, partitions) = deploy(&table.name, &table.sql, &table.global_tables, self.topics)?;
             self.add_topics(&topology, &partitions, replication_factor(scenario, table))?;
             let rng = |what: &str| seed.stream(&format!("plan/client/{}/{what}", table.name));
             for n in 0..sample_value(&table.instances, &mut rng("count")) {
                 self.add_instance(format!("{}-{n}", table.name), table, &topology, &partitions)?;
             }
-            pull_clients.extend(table.pull_queries.iter().map(|queries| PlannedPullClient {
-                host: push_client(self.hosts, format!("{}-0", queries.name)),
-                application: table.name.clone(),
-                interval_us: sample_value(&queries.rate, &mut rng("pull_queries/rate")).interval_us(),
-                timeout_us: queries.timeout.0,
-                standby_reads: queries.standby_reads,
-            }));
+            pull_clients.extend(table.pull_queries.iter().map(
+                |PullQueries { name, rate, timeout, standby_reads }| PlannedPullClient {
+                    host: push_client(self.hosts, format!("{name}-0")),
+                    application: table.name.clone(),
+                    interval_us: sample_value(rate, &mut rng("pull_queries/rate")).interval_us(),
+                    timeout_us: timeout.0,
+                    standby_reads: *standby_reads,
+                },
+            ));
         }
         Ok(pull_clients)
     }
@@ -243,6 +250,21 @@ impl StreamPlanner<'_> {
         partitions: &[u32],
     ) -> Result<(), PlanError> {
         let config = parse_configs::<MemberConfig>(&table.name, config(table))?;
+        // `add` reads `instances` and `pull_queries`, and `processing` the time for a record.
+        let Stream {
+            name: application,
+            instances: _,
+            sql,
+            is_static,
+            leaves_group,
+            uncaught_exception_handler,
+            processing_per_record: _,
+            slow_record,
+            global_tables,
+            pull_queries: _,
+            config: _,
+            span: _,
+        } = table;
         let process = push_client(self.hosts, name.clone());
         let mut add_thread = |thread: &str| {
             let host = push_client(self.hosts, format!("{name}-{thread}"));
@@ -252,10 +274,10 @@ impl StreamPlanner<'_> {
         let further = (2..=config.typed().streams.threads).map(|n| add_thread(&format!("StreamThread-{n}")));
         let hosts: Vec<_> = [process].into_iter().chain(further).collect();
         let topic_name = |id: &usize| topology.topics[*id].name.to_string();
-        let global = if !table.global_tables.is_empty() {
+        let global = if !global_tables.is_empty() {
             Some(PlannedGlobalTables {
                 thread: add_thread("GlobalStreamThread"),
-                tables: table.global_tables.clone(),
+                tables: global_tables.clone(),
                 topics: topology.global_tables.iter().map(topic_name).collect(),
             })
         } else {
@@ -263,8 +285,8 @@ impl StreamPlanner<'_> {
         };
         let sources = topology.subtopologies.iter().flat_map(|part| &part.sources);
         let topics: Vec<_> = sources.clone().map(topic_name).collect();
-        let input = Input { group: &table.name, topics: &topics, producers: self.producers };
-        let work = table.processing().map(|work| input.with_records(work, None, table.slow_record.as_ref()));
+        let input = Input { group: application, topics: &topics, producers: self.producers };
+        let work = table.processing().map(|work| input.with_records(work, None, slow_record.as_ref()));
         let partitions = sources.map(|source| partitions[*source]).sum();
         let processing = work.transpose()?.map(|work| PlannedStreamProcessing { work, partitions });
         for host in hosts {
@@ -272,9 +294,9 @@ impl StreamPlanner<'_> {
             let written = topology.topics.iter().filter(|topic| topic.is_written);
             let stream = PlannedStream {
                 number: last_number.unwrap_or(self.producers.len() as u32) + 1,
-                sql: table.sql.clone(),
-                leaves_group: table.leaves_group,
-                handler: table.uncaught_exception_handler,
+                sql: sql.clone(),
+                leaves_group: *leaves_group,
+                handler: *uncaught_exception_handler,
                 writes: written.map(|topic| topic.name.to_string()).collect(),
                 transactional_id: if table.is_exactly_once() {
                     Some(self.hosts[host.0 as usize].name.clone())
@@ -287,10 +309,10 @@ impl StreamPlanner<'_> {
             self.members.push(PlannedMember {
                 client: Default::default(),
                 host,
-                group: table.name.clone(),
+                group: application.clone(),
                 topics: topics.clone(),
                 pattern: None,
-                is_static: table.is_static,
+                is_static: *is_static,
                 instance_id: None,
                 processing: None,
                 transform: None,

@@ -80,6 +80,10 @@ impl RunChecker for KafkaChecker {
         self.checker.as_ref().is_some_and(Checker::has_violation)
     }
 
+    fn has_stopped(&self) -> bool {
+        self.checker.as_ref().is_some_and(Checker::has_stopped)
+    }
+
     fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis) {
         let Some(mut checker) = self.checker.take() else { return Default::default() };
         let end = EndOfRun {
@@ -92,6 +96,7 @@ impl RunChecker for KafkaChecker {
             lost_with_site: ending.lost_with_site.clone(),
             unsettled: ending.unsettled.clone(),
             logs: ending.logs.clone(),
+            disks: ending.disks.clone(),
             contents: ending.contents.clone(),
         };
         let mut results = checker.finish(&end);

@@ -25,6 +25,11 @@ pub trait RunChecker: Send {
         false
     }
 
+    /// Returns whether the checks have stopped before the end, so that every disk must be read.
+    fn has_stopped(&self) -> bool {
+        false
+    }
+
     /// Runs the end-of-run checks and returns the results, with the advice.
     fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis);
 }
@@ -46,6 +51,8 @@ pub struct FinalState {
     pub unsettled: Vec<Unsettled>,
     /// The records in the leaders' logs.
     pub logs: Arc<FinalLogs>,
+    /// The disks that were read.
+    pub disks: Arc<state::FinalDisks>,
     /// The records of the stream applications' topics, with their keys and values.
     pub contents: Arc<state::StreamContents>,
     /// For the first of several clusters: the model of all of them, and the number of the run's last event.

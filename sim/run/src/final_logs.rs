@@ -15,9 +15,10 @@ use broker::tiered::{RemoteLog, RemoteSegments};
 use broker::time::Instant;
 use engine::nemesis::ClusterView;
 use plan::history::{Value, raw};
+use plan::trace::HostState;
 use plan::{HostId, Plan};
 use state::sites::RecordDigest;
-use state::{FinalLog, FinalLogs, StreamContents};
+use state::{FinalDisks, FinalLog, FinalLogs, StoredLog, StreamContents};
 
 use crate::simulate::FinalData;
 
@@ -26,7 +27,10 @@ const READ_BYTES: usize = 256 * 1024;
 
 /// Reads the committed records of each partition leader's log, as the next boot would recover it, from the
 /// log start offset that the leader has in memory. Internal topics are skipped. An unreadable log counts as empty.
-pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> FinalData {
+///
+/// Also reads every replica on the hosts that are down, or on all hosts if `reads_all`.
+pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>, reads_all: bool) -> FinalData {
+    let mut stored = FinalDisks::new();
     let mut digests = VecMap::<_, Vec<_>>::new();
     let mut held = Vec::new();
     let mut contents = StreamContents::new();
@@ -70,8 +74,11 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
                 };
                 let remote = view.remote_segments.get(&log);
                 let start = view.leader_replica(&partition).map_or(0, |replica| replica.log_start);
-                let mut records =
-                    records(location, log, start..committed, remote, &mut *disk, keep).unwrap_or_default();
+                // The leader has kept the batches after a corrupt one, so recovery must not truncate there.
+                let hints = RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() };
+                let mut records = open(location, log, hints, &mut *disk)
+                    .and_then(|log| records(plan, &log, start..committed, remote, &mut *disk, keep))
+                    .unwrap_or_default();
                 if !plan.external_hosts.is_empty() {
                     // The records of external clients have no id of their own.
                     let is_own = |id| is_simulated(plan, id) && !plan.is_forwarded(id, &partition.topic);
@@ -80,8 +87,24 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
                 held.push((partition, records));
             }
         }
+        if plan.is_server(host) && (reads_all || view.cluster.state(host) == HostState::Down) {
+            stored.extend(stored_logs(plan, view, &mut *disk).ok().map(|logs| (host, logs)));
+        }
     }
-    FinalData { logs: held.into_iter().collect(), contents, digests, ..FinalData::default() }
+    FinalData { logs: held.into_iter().collect(), disks: stored, contents, digests, ..FinalData::default() }
+}
+
+/// Reads the logs of applications' topics from a disk, as a start after a crash would recover them.
+fn stored_logs(plan: &Plan, view: &ClusterView, disk: &mut dyn Disk) -> Result<Vec<StoredLog>, LogError> {
+    let mut logs = Vec::new();
+    for (id, location) in find_logs(disk).into_iter().filter(|(id, _)| !id.partition.topic.starts_with("__"))
+    {
+        let log = open(location, id.clone(), RecoveryHints::default(), disk)?;
+        let offsets = log.local_log_start_offset()..log.log_end_offset();
+        let records = records(plan, &log, 0..offsets.end, view.remote_segments.get(&id), disk, |_| {})?;
+        logs.push(StoredLog { id, offsets, batches: log.batch_summaries().collect(), records });
+    }
+    Ok(logs)
 }
 
 /// Returns the id of a record. A command may have copied that of its input to any header.
@@ -114,20 +137,25 @@ fn is_simulated(plan: &Plan, value: Value) -> bool {
         || plan.members.iter().any(|member| member.number() == Some(value.load()))
 }
 
-fn records(
+fn open(
     location: LogLocation,
     id: LogId,
+    hints: RecoveryHints,
+    disk: &mut dyn Disk,
+) -> Result<PartitionLog, LogError> {
+    let defects = DefectSet::none().correcting([TieringDefect::DivergentRead.into()]);
+    let settings = LogSettings { defects, ..LogSettings::default() };
+    PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, &mut Outbox::default())
+}
+
+fn records(
+    plan: &Plan,
+    log: &PartitionLog,
     offsets: Range<Offset>,
     remote: Option<&RemoteSegments>,
     disk: &mut dyn Disk,
     mut keep: impl FnMut(&Batch),
 ) -> Result<FinalLog, LogError> {
-    // The leader has kept the batches after a corrupt one, so recovery must not truncate there.
-    let hints = RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() };
-    let out = &mut Outbox::default();
-    let defects = DefectSet::none().correcting([TieringDefect::DivergentRead.into()]);
-    let settings = LogSettings { defects, ..LogSettings::default() };
-    let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
     let mut held = FinalLog::default();
     let mut next = log.log_start_offset().max(offsets.start);
     loop {
@@ -136,7 +164,7 @@ fn records(
             Some(segments) if log.is_remote(from) => {
                 // An offset that is in no remote segment is skipped.
                 next += 1;
-                RemoteLog { log: &log, segments }
+                RemoteLog { log, segments }
                     .read(from, usize::MAX, true, disk)
                     .map(|read| read.records)
                     .unwrap_or_default()
@@ -150,7 +178,7 @@ fn records(
                 && let Ok(batch) = batch.decompress()
             {
                 keep(&batch);
-                held.add_batch(&batch);
+                held.add_batch(&batch, |record| plan.key_format(record.load()));
             }
         }
         if next == from {

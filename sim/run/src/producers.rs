@@ -32,8 +32,6 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
     );
     spec.resends = producer.resends;
     if let Some(format) = &producer.key_format {
-        // The checks identify a key by its number, which only the default format tells them.
-        spec.partitions_by_key = false;
         // Each `{n}` becomes at most 7 digits.
         spec.limits.max_record_bytes += 3 * format.len() as u64;
     }

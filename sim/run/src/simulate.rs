@@ -282,6 +282,7 @@ pub(super) fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndR
 #[derive(Default)]
 pub(super) struct FinalData {
     pub logs: FinalLogs,
+    pub disks: state::FinalDisks,
     pub contents: StreamContents,
     /// The content of each record, if the run has several clusters.
     pub digests: VecMap<TopicPartition, Vec<RecordDigest>>,
@@ -293,19 +294,20 @@ pub(super) struct FinalData {
 }
 
 impl FinalData {
-    /// Reads the leaders' logs from the disks of a cluster's hosts.
-    pub fn read(recorder: &Recorder, disks: Vec<Box<dyn Disk>>) -> FinalData {
-        final_logs::logs(&recorder.plan, &recorder.view, disks)
+    /// Reads the logs from the disks of a cluster's hosts, after the checker has seen every event.
+    pub fn read(recorder: &mut Recorder, disks: Vec<Box<dyn Disk>>) -> FinalData {
+        recorder.check_pending();
+        final_logs::logs(&recorder.plan, &recorder.view, disks, recorder.checker.has_stopped())
     }
 }
 
 /// Builds the outcome of a finished run with one cluster.
 pub(super) fn build_outcome(
-    recorder: Recorder,
+    mut recorder: Recorder,
     mut end: SimulationEnd,
     options: RunOptions,
 ) -> (RunOutcome, Vec<EventLine>) {
-    let data = FinalData::read(&recorder, std::mem::take(&mut end.disks));
+    let data = FinalData::read(&mut recorder, std::mem::take(&mut end.disks));
     build_outcome_with(recorder, end, data, options)
 }
 
@@ -395,6 +397,7 @@ fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> Fin
         at: recorder.lost_at.unwrap_or(end.at),
         unsettled: nemesis.stuck(&recorder.view),
         logs: Arc::new(data.logs),
+        disks: Arc::new(data.disks),
         contents: Arc::new(data.contents),
         sites: data.sites.map(|model| (model, recorder.fingerprint.events())),
     }

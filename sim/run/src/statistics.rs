@@ -67,6 +67,8 @@ pub struct RunStats {
     in_flight: VecMap<HostId, InFlightRecords>,
     /// The index in `faults` of the shutdown that each host has not completed yet.
     shutdowns: VecMap<HostId, usize>,
+    /// The indexes in `faults` of the actions that the operator has not completed, in order.
+    operator_queue: Vec<usize>,
     /// The records whose producer does not know whether they were written.
     unknown: Vec<Value>,
 }
@@ -132,7 +134,15 @@ impl RunStats {
                 if matches!(fault.map(|fault| &fault.action), Some(FaultAction::Shutdown { .. })) {
                     self.shutdowns.extend(targets.iter().map(|host| (*host, self.faults.len())));
                 }
+                let mut waited_for = None;
+                if matches!(fault.map(|fault| &fault.action), Some(FaultAction::Operate { .. })) {
+                    waited_for = self.operator_queue.last().map(|last| self.faults[*last].id.clone());
+                    self.operator_queue.push(self.faults.len());
+                }
                 self.faults.push(Fault {
+                    waited_for,
+                    started_at_us: None,
+                    completed_at_us: None,
                     id: id.clone(),
                     occurrence: u64::from(*n),
                     kind: kind.to_string(),
@@ -210,6 +220,13 @@ impl RunStats {
                 self.fault_latency.end(fault, *n, at);
                 if let Some(firing) = self.firing(fault, *n) {
                     firing.refused.clone_from(refused);
+                    firing.completed_at_us = Some(at.0);
+                }
+                self.operator_queue.retain(|index| self.faults[*index].completed_at_us.is_none());
+                if let Some(next) = self.operator_queue.first().map(|index| &mut self.faults[*index])
+                    && next.waited_for.is_some()
+                {
+                    next.started_at_us.get_or_insert(at.0);
                 }
             }
             HistoryEvent::Sent { values, .. } => {

@@ -4,8 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{LogId, Offset, TopicPartition};
 use broker::log::Batch;
+use broker::trace::BatchSummary;
+use plan::HostId;
 use plan::history::{Value, key_number};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 
@@ -39,14 +41,12 @@ pub struct FinalLog {
 }
 
 impl FinalLog {
-    /// Adds the records of a batch that have an id.
-    pub fn add_batch(&mut self, batch: &Batch) {
+    /// Adds the records of a batch that have an id. `key_format` returns the format of a record's key.
+    pub fn add_batch<'a>(&mut self, batch: &Batch, key_format: impl Fn(Value) -> &'a str) {
         for (record, len) in batch.records().runs().map_while(Result::ok) {
             if let Some(value) = Value::of_record(&record) {
-                self.add(
-                    FinalRecord { offset: record.offset, value, key: record.key.and_then(key_number) },
-                    len as u32,
-                );
+                let key = record.key.and_then(|key| key_number(key_format(value), key));
+                self.add(FinalRecord { offset: record.offset, value, key }, len as u32);
             }
         }
     }
@@ -111,6 +111,23 @@ impl FromIterator<FinalRecord> for FinalLog {
 /// The contents of the leaders' logs at the end of the run. Partitions without a leader are omitted.
 pub type FinalLogs = VecMap<TopicPartition, FinalLog>;
 
+/// A replica's log as the next start of its broker would recover it.
+#[derive(Debug, Clone)]
+pub struct StoredLog {
+    /// The identity of the log.
+    pub id: LogId,
+    /// The offsets from its local log start offset to its log end offset.
+    pub offsets: Range<Offset>,
+    /// Its local batches.
+    pub batches: Vec<BatchSummary>,
+    /// Its records, committed or not.
+    pub records: FinalLog,
+}
+
+/// The logs of applications' topics on the disks that the events do not describe: those of the hosts that are down, and
+/// all once the checks have stopped.
+pub type FinalDisks = VecMap<HostId, Vec<StoredLog>>;
+
 /// How the settle phase ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum SettleEnd {
@@ -142,6 +159,8 @@ pub struct EndOfRun {
     pub unsettled: Vec<Unsettled>,
     /// The records in the logs at the end of the run, whether acknowledged or not.
     pub logs: Arc<FinalLogs>,
+    /// The disks that were read.
+    pub disks: Arc<FinalDisks>,
     /// The final records, with keys and values, of the topics that stream applications use.
     pub contents: Arc<crate::StreamContents>,
     /// The model of all clusters, for the first of several.

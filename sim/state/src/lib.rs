@@ -42,7 +42,7 @@ pub use config::{
     SendLimits, TransformSpec,
 };
 pub use coverage::Coverage;
-pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord, SettleEnd};
+pub use end_of_run::{EndOfRun, FinalDisks, FinalLog, FinalLogs, FinalRecord, SettleEnd, StoredLog};
 pub use firings::{Firing, Firings};
 pub use model::sites::{FinalCluster, SiteModel};
 pub use model::*;

@@ -30,6 +30,8 @@ struct Fields<'a> {
     seeks_to_beginning: Option<Item<'a>>,
     group: Option<Item<'a>>,
     generation: Option<Item<'a>>,
+    /// The name of the first unknown field that has a list or a map.
+    unread: Option<&'a str>,
 }
 
 impl<'a> Fields<'a> {
@@ -52,11 +54,51 @@ impl<'a> Fields<'a> {
                 "seek_to_beginning" | "seek-to-beginning?" => &mut fields.seeks_to_beginning,
                 "group" => &mut fields.group,
                 "gen" => &mut fields.generation,
-                _ => continue,
+                unknown => {
+                    fields.unread = fields.unread.or((value.is_list() || value.is_map()).then_some(unknown));
+                    continue;
+                }
             };
             *field = Some(value);
         }
         fields
+    }
+}
+
+/// Returns the name of a field that lists sends or polls.
+fn field_with_records<'a>(line: Item<'a>) -> Option<&'a str> {
+    let is_record = |item: Item<'_>| {
+        item.is_list() && matches!(item.items().next().and_then(Item::text), Some("send" | "poll"))
+    };
+    let mut fields = line.entries().filter(|(_, value)| line.is_map() && value.is_list());
+    fields.find(|(_, value)| value.items().any(is_record))?.0.text()
+}
+
+/// Fails if an operation has its records, keys or offsets in a field that would be ignored. `word` names its function.
+fn check_fields_are_read(
+    line: Item<'_>,
+    fields: &Fields<'_>,
+    function: Function,
+    word: &str,
+    outcome: Option<OperationOutcome>,
+) -> Result<(), String> {
+    let (content, expected) = match function {
+        Function::Send | Function::Poll | Function::Txn => (fields.value, "mops"),
+        _ if field_with_records(line).is_some() => {
+            return Err(format!(
+                "the records of this `{word}` would be ignored: move them to a send, poll or txn"
+            ));
+        }
+        Function::Assign | Function::Subscribe => (fields.keys.or(fields.value), "keys"),
+        Function::Seek | Function::Commit => (fields.offsets.or(fields.value), "offsets"),
+    };
+    // An operation that has not succeeded may have a description of its error instead.
+    let unread = fields.unread.filter(|_| outcome == Some(OperationOutcome::Ok));
+    match field_with_records(line).or(unread).filter(|_| content.is_none()) {
+        Some(name) => Err(format!(
+            "this `{word}` has no {expected}, because the field `{name}` is unknown: call it {expected}"
+        )),
+        None => Ok(()),
     }
 }
 
@@ -86,12 +128,17 @@ impl Reader {
             return Err("this version of kafkasim only reads histories with \"v\":1; use a newer one".into());
         }
         match fields.kind.and_then(Item::text).unwrap_or("op") {
-            "op" => self.event(&fields, line)?,
+            "op" => self.event(item, &fields, line)?,
             "header" => self.header(item)?,
             "retention" => self.retention(item)?,
-            "end" => self.end(item)?,
+            "end" => self.end(item, &fields)?,
             "fault" => self.names.history.faults += 1,
-            _ => {}
+            kind if field_with_records(item).is_some() => {
+                return Err(format!(
+                    "the kind `{kind}` is unknown, so its records would be ignored: call it op"
+                ));
+            }
+            _ => self.names.history.ignored_lines += 1,
         }
         Ok(())
     }
@@ -156,7 +203,12 @@ impl Reader {
         Ok(())
     }
 
-    fn end(&mut self, item: Item<'_>) -> Result<(), &'static str> {
+    fn end(&mut self, item: Item<'_>, fields: &Fields<'_>) -> Result<(), String> {
+        if let Some(name) = fields.unread.filter(|name| *name != "unsure" && item.get("log_end").is_none()) {
+            return Err(format!(
+                "this `end` has no offsets, because the field `{name}` is unknown: call it log_end"
+            ));
+        }
         let ends = item.get("log_end").map(|ends| self.names.offsets(ends)).transpose()?;
         let history = &mut self.names.history;
         for (key, end) in ends.into_iter().flatten() {
@@ -168,7 +220,7 @@ impl Reader {
         Ok(())
     }
 
-    fn event(&mut self, fields: &Fields<'_>, line: usize) -> Result<(), String> {
+    fn event(&mut self, item: Item<'_>, fields: &Fields<'_>, line: usize) -> Result<(), String> {
         let (process, outcome) = fields.process.zip(fields.outcome).ok_or(NO_OPERATION)?;
         let index = fields.index.and_then(Item::number).unwrap_or(self.count);
         self.count += 1;
@@ -186,16 +238,15 @@ impl Reader {
         self.check_time(fields.time, line)?;
         let word = fields.function.and_then(Item::text).ok_or(NO_OPERATION)?;
         let Some(function) = self.function(word, line) else {
-            let mut actions =
-                fields.value.into_iter().flat_map(Item::items).filter_map(|pair| pair.items().next()?.text());
-            return if actions.any(|action| matches!(action, "send" | "poll")) {
-                Err(format!(
+            if field_with_records(item).is_some() {
+                return Err(format!(
                     "`{word}` is unknown, so its records would be ignored: call it send, poll or txn"
-                ))
-            } else {
-                Ok(())
-            };
+                ));
+            }
+            self.names.history.ignored_lines += 1;
+            return Ok(());
         };
+        check_fields_are_read(item, fields, function, word, outcome)?;
         let event = Some(self.names.history.events.len());
         let call = fields.call.map(|call| self.names.name(call)).transpose()?;
         let mut op = Op {
@@ -215,6 +266,11 @@ impl Reader {
         };
         self.fill(&mut op, fields)?;
         let op = self.pair(op, call)?;
+        if function == Function::Send && outcome.is_some() && self.names.history.ops[op].sends.is_empty() {
+            return Err(
+                "this `send` has no record: give it mops, such as [[\"send\", KEY, OFFSET, VALUE]]".into()
+            );
+        }
         self.names.history.events.push(Event { op, index, line });
         Ok(())
     }

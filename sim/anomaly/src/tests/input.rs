@@ -19,6 +19,8 @@ fn both_syntaxes_give_the_same_report() {
     let [json, edn, vector] = [JSON, EDN, &format!("[{EDN}]")]
         .map(|text| check_history(&read(text.as_bytes(), false).unwrap(), ""));
     assert_eq!(names(&json), ["lost-write", "torn-transaction", "unseen"]);
+    assert_eq!((json.ignored_lines, edn.ignored_lines), (1, 0));
+    let json = reports::model::HistoryReport { ignored_lines: 0, ..json };
     assert_eq!((&json, &json), (&edn, &vector));
 }
 
@@ -76,4 +78,36 @@ fn any_corruption_gives_a_report_or_an_error_with_a_valid_line() {
             }
         }
     }
+}
+
+#[test]
+fn an_operation_whose_records_would_be_ignored_is_refused() {
+    for (line, description) in [
+        (r#"{"p":1,"ty":"invoke","f":"send","ops":[["send","k",null,41]]}"#, "the field `ops` is unknown"),
+        (
+            r#"{"p":1,"ty":"ok","f":"poll","records":[["poll",{"k":[[7,42]]}]]}"#,
+            "the field `records` is unknown",
+        ),
+        (r#"{"p":1,"ty":"ok","f":"send","key":"k","offset":7}"#, "this `send` has no record"),
+        (r#"{"p":1,"ty":"ok","f":"poll","records":{"k":[[0,9]]}}"#, "`records` is unknown: call it mops"),
+        (r#"{"p":1,"ty":"ok","f":"commit","offset":{"k":50}}"#, "`offset` is unknown: call it offsets"),
+        (r#"{"p":1,"ty":"ok","f":"assign","mops":[["send","k",1,2]],"keys":["k"]}"#, "move them to a send"),
+        (r#"{"kind":"end","logend":{"k":0}}"#, "`logend` is unknown: call it log_end"),
+        (
+            r#"{"kind":"operation","p":1,"ty":"ok","f":"send","mops":[["send","k",7,41]]}"#,
+            "`operation` is unknown",
+        ),
+    ] {
+        let error = read(line.as_bytes(), false).err().unwrap();
+        assert_eq!(error.line, 1);
+        assert!(error.what.contains(description), "{error}");
+    }
+}
+
+#[test]
+fn ignored_lines_are_counted() {
+    let text = r#"{"kind":"note"}
+        {"p":1,"ty":"info","f":"crash"}
+        {"p":2,"ty":"ok","f":"send","mops":[["send","k",7,41]]}"#;
+    assert_eq!(check_history(&read(text.as_bytes(), false).unwrap(), "").ignored_lines, 2);
 }

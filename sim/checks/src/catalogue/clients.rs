@@ -170,7 +170,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<group::CommittedOffsetsDurable>(
         "committed-offsets-durable",
         CheckKind::History,
-        "OffsetFetch returns the group's last committed offset, or a later one",
+        "OffsetFetch returns the group's last committed offset, or a later one, and the next coordinator has it",
         "G-8; OFF-2",
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,

@@ -16,7 +16,7 @@ use std::sync::LazyLock;
 
 use state::{CheckerConfig, EndOfRun, Model};
 
-use crate::{Check, Findings};
+use crate::{Check, Findings, Level};
 pub use evidence::EvidenceKind;
 
 /// The input from which a check is evaluated.
@@ -59,11 +59,25 @@ pub struct CheckDefinition {
     /// Whether it requires something within a time. That time counts only while no network, disk or clock fault is
     /// active, and the hosts concerned run.
     pub is_time_bound: bool,
+    /// Whether a violation is only a warning, unless the scenario names the check. A cluster whose timeouts are too short
+    /// for its network or its disks can violate such a check without a bug.
+    pub is_warning: bool,
 }
 
 type ExternalCheck = fn(&EndOfRun, &Model, &mut Findings);
 
 impl CheckDefinition {
+    /// Returns the level of the check in a run.
+    pub fn level(&self, config: &CheckerConfig) -> Level {
+        let level = config.plan.level(self.name);
+        let is_named = || config.plan.checks.named.iter().any(|name| name == self.name);
+        if self.is_warning && !is_named() { level.max(Level::Warn) } else { level }
+    }
+
+    const fn warning(self) -> CheckDefinition {
+        CheckDefinition { is_warning: true, ..self }
+    }
+
     const fn of_harm(self) -> CheckDefinition {
         CheckDefinition { reports_harm: true, ..self }
     }
@@ -97,6 +111,7 @@ const fn row<C: Check + Default + 'static>(
         external: None,
         reports_harm: false,
         is_time_bound: false,
+        is_warning: false,
     }
 }
 

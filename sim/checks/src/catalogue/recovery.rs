@@ -3,9 +3,10 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, always, row};
+use crate::EvidenceKind::{Change, Fault, Heal, Proposal};
 use crate::harm;
 use crate::invariants::migration::OfQuorum;
-use crate::invariants::{limits, liveness};
+use crate::invariants::{limits, liveness, needless};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<liveness::BrokersUnfenced>(
@@ -88,6 +89,30 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_groups,
     ).of_harm(),
+    row::<liveness::GroupsRead>(
+        "groups-read",
+        CheckKind::Liveness,
+        "after faults heal, a group with a running member reads its partitions; a warning unless `[checks]` names it",
+        "L-G1",
+        &[],
+        liveness::GroupsRead::applies,
+    ).warning(),
+    row::<needless::IsrStable>(
+        "isr-stable",
+        CheckKind::State,
+        "without a recent fault, a replica that keeps up stays in the ISR; a warning unless `[checks]` names it",
+        "REP-6, REP-7",
+        &[Fault, Heal, Change, Proposal],
+        needless::has_reliable_hosts,
+    ).warning(),
+    row::<needless::MembersKept>(
+        "members-kept",
+        CheckKind::History,
+        "without a recent fault, a member that is in time stays in its group; a warning unless `[checks]` names it",
+        "KIP-62, KIP-345",
+        &[Fault, Heal],
+        needless::MembersKept::applies,
+    ).warning(),
     CheckDefinition {
         bounds: limits::WithinLimits::BOUNDS,
         ..row::<limits::WithinLimits>(

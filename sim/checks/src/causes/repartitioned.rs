@@ -27,7 +27,7 @@ impl Behaviour for GrownTopic {
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
 
-        &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
+        &[&[(Reordered, REORDERED), (Exited, None)], NO_PROGRESS]
     }
 
     fn text(&self) -> String {

@@ -26,18 +26,23 @@ pub struct WeakAcks {
 
 impl Detector for WeakAcks {
     fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
-        let Observed { step, model, .. } = observed;
+        let Observed { event, step, model } = observed;
         self.observe_dropped_connection(observed, labels);
         let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
         let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
         let has_new_epoch = before.is_some_and(|before| before.leader_epoch != log.newest_epoch);
         // A leader that loses power may be the only replica, and lead again in the same epoch.
         if (has_new_epoch || step.reopened.is_some()) && self.failovers.insert(index) {
-            label_acks_1(index, observed, labels);
+            label_acks_1(index, event.event, model, labels);
         }
     }
 
     fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
+        for (index, log) in model.logs().filter(|(index, _)| !self.failovers.contains(index)) {
+            if let Some(lost) = log.replicas.values().find_map(|replica| replica.lost.as_ref()) {
+                label_acks_1(index, lost.event, model, labels);
+            }
+        }
         for producer in model.config().producers.iter().filter(|producer| producer.acks == Acks::None) {
             labels.add(Label::new(Acks::None, Subject::Records(None).over(records_of(producer)), end.event));
         }
@@ -71,12 +76,12 @@ impl WeakAcks {
     }
 }
 
-fn label_acks_1(log: usize, Observed { event, model, .. }: Observed<'_>, labels: &mut Labels) {
+fn label_acks_1(log: usize, event: u64, model: &Model, labels: &mut Labels) {
     let partition = &model.log(log).id.partition;
     for producer in &model.config().producers {
         if producer.acks == Acks::Leader && producer.topic == *partition.topic {
             let scope = Subject::Records(Some(partition.clone())).over(records_of(producer));
-            labels.add(Label::new(Acks::Leader, scope, event.event));
+            labels.add(Label::new(Acks::Leader, scope, event));
         }
     }
 }
@@ -84,7 +89,7 @@ fn label_acks_1(log: usize, Observed { event, model, .. }: Observed<'_>, labels:
 impl Behaviour for Acks {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::WeakAck,
-        recorded_when: "A producer has `acks=0`. Or it has `acks=1`, and the leader of a partition has changed or restarted.",
+        recorded_when: "A producer has `acks=0`. Or it has `acks=1`, and the leader of a partition has changed, restarted or lost records.",
         source: "`acks`",
     }];
 

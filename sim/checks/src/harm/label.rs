@@ -135,6 +135,9 @@ impl ExplainedAnomalies {
             return Vec::new();
         }
         let explanation = labels.explain(anomaly, event.event);
+        if anomaly.is_counted_elsewhere && explanation.unexplained.is_empty() {
+            return Vec::new();
+        }
         if let Some(count) = anomaly.fixed_count() {
             let Some(part) = explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) else {
                 return vec![(count, anomaly.offsets.clone())];
@@ -165,7 +168,9 @@ impl ExplainedAnomalies {
         if harm.is_some() || cause.kind() != CauseKind::Unknown {
             self.causes.insert(cause.kind());
         }
-        self.is_notable |= !anomaly.kind.is_routine();
+        // Offsets that an operator deletes are meant to go. What that does to the readers is harm of its own.
+        let is_requested = harm.is_none() && cause.kind() == CauseKind::OffsetsReset;
+        self.is_notable |= !anomaly.kind.is_routine() && !is_requested;
         let Some(harm) = harm else {
             if suspends_invariants && !anomaly.kind.is_routine() {
                 let place = anomaly.log.map(|log| format!("{}: ", model.log(log).id.partition));

@@ -43,11 +43,14 @@ enum MetadataViolation {
 pub struct SnapshotAtLogStart {
     /// The end offsets of the snapshots, by host and disk.
     ends: VecMap<(HostId, u32), VecSet<Offset>>,
+    /// The end of the metadata log with which each host first started. An earlier run wrote the snapshots up to there.
+    inherited: VecMap<HostId, Offset>,
 }
 
 impl SnapshotAtLogStart {
     fn check_log_start(&self, key: (HostId, u32), start: Offset) -> Option<MetadataViolation> {
-        let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
+        let has_one = start <= self.inherited.get(&key.0).copied().unwrap_or(0)
+            || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
         if has_one {
             return None;
         }
@@ -63,7 +66,7 @@ impl SnapshotAtLogStart {
     ) -> Option<MetadataViolation> {
         self.ends.entry((host, model.metadata_log_generation(host))).or_default().insert(offset);
         let (_, log) = model.metadata_log()?;
-        let committed = log.committed.end();
+        let committed = log.committed.end().max(self.inherited.get(&host).copied().unwrap_or(0));
         if offset > committed {
             return Some(MetadataViolation::SnapshotUncommitted { offset, committed });
         }
@@ -99,7 +102,13 @@ impl Check for SnapshotAtLogStart {
             Observation::LogStartAdvanced { log, to, .. } if log.is_metadata() => {
                 self.check_log_start(key, *to)
             }
-            Observation::LogOpened { log, log_start, .. } if log.is_metadata() && *log_start > 0 => {
+            Observation::LogOpened { log, log_start, log_end, .. } if log.is_metadata() => {
+                if model.has_inherited_logs {
+                    self.inherited.entry(host).or_insert(*log_end);
+                }
+                if *log_start == 0 {
+                    return;
+                }
                 self.check_log_start(key, *log_start)
             }
             _ => return,

@@ -19,6 +19,7 @@
 //! | `transaction/` | transactions |
 //! | `stream/` | stream applications: stores, tasks, pull queries |
 //! | `liveness/` | convergence after all faults heal, and time bounds on failover before that |
+//! | `needless/` | replicas and members that are removed without a reason |
 //! | `limits.rs` | the scenario's limits on unavailability, lag and dropped records |
 //! | `assertions.rs` | the nodes' internal assertions |
 //! | `migration/` | the migration from ZooKeeper to KRaft |
@@ -37,6 +38,7 @@ pub mod log;
 pub mod metadata;
 pub mod migration;
 pub mod mirror;
+pub mod needless;
 pub mod producer;
 pub mod quorum;
 pub mod quota;

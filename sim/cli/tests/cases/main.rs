@@ -2,6 +2,7 @@
 //! that is simulated once, in this process. `README.md` describes the cases.
 
 mod budget;
+mod derived_verdict;
 mod expectation;
 mod screen;
 
@@ -117,6 +118,7 @@ impl Case {
         let mut failures = report.contradictions();
         failures.extend(screen::verify(&report));
         failures.extend(screen::verify_ledger(&report));
+        failures.extend(derived_verdict::verify(&report));
         failures.extend(unknown_cause(&report, &plan));
         failures.extend(self.budget().spend(outcome.events).err());
         if self.expectations.is_empty() && !self.name.starts_with("scenarios/") {

@@ -1,8 +1,8 @@
 //! Converts the harm of a run to parts of effects. The ledger has already settled which records are lost.
 
 use reports::model::{
-    Anomaly, CauseKind, EffectKind, EffectSubject, EffectUnit, HarmSubject, Report, ReportedAnomaly,
-    RunEffect,
+    Anomaly, CauseKind, Check, CheckLevel, EffectKind, EffectSubject, EffectUnit, HarmSubject, Report,
+    ReportedAnomaly, RunEffect,
 };
 use reports::render::counted;
 
@@ -11,19 +11,24 @@ use super::sources::{Part, part};
 const LOST: EffectKind = EffectKind::Anomaly(Anomaly::Lost);
 
 /// Returns a part for each entry of `anomalies`, and one for each topic that has lost further records. Their loss has
-/// violated an invariant.
+/// violated an invariant, or its check is off.
 pub(super) fn all(report: &Report) -> Vec<RunEffect> {
     let mut parts: Vec<RunEffect> = report.anomalies.iter().map(|harm| of_harm(harm, report)).collect();
     let Some(ledger) = report.ledger.as_ref().filter(|_| report.clients.external.clients.is_empty()) else {
         return parts;
+    };
+    let is_off = |check: &Check| check.name == "acked-writes-durable" && check.level == CheckLevel::Info;
+    let reason = if report.checks.iter().any(is_off) {
+        "reason unknown, because acked-writes-durable is off"
+    } else {
+        "no behaviour of Kafka explains it"
     };
     for (topic, lost) in &ledger.lost_by_topic {
         let all = part(&EffectSubject::Topic(topic.clone()), LOST, *lost, EffectUnit::Records);
         let with_cause: u64 =
             parts.iter().filter(|part| part.measures_same(&all)).map(|part| part.size).sum();
         if with_cause < *lost {
-            let reason = "no behaviour of Kafka explains it".to_owned();
-            parts.push(RunEffect { size: lost - with_cause, ..all }.because(reason));
+            parts.push(RunEffect { size: lost - with_cause, ..all }.because(reason.to_owned()));
         }
     }
     parts
@@ -43,10 +48,10 @@ fn description(harm: &ReportedAnomaly, report: &Report) -> Option<String> {
     use HarmSubject::*;
     match harm.subject {
         MetadataLog if harm.anomaly == Anomaly::Failed => Some("no controller was ever elected".to_owned()),
-        MetadataLog => {
-            let records = counted(report.clients.acked, "acknowledged record");
-            Some(format!("the cluster lost its metadata, and {records}"))
-        }
+        MetadataLog => Some(match report.ledger.as_ref().map_or(0, |ledger| ledger.lost) {
+            0 => "the cluster lost its metadata".to_owned(),
+            lost => format!("the cluster lost its metadata, and {}", counted(lost, "acknowledged record")),
+        }),
         Znodes | Migration => harm.subject.breakdown().map(str::to_owned),
         Host(_) | Quorum | IsrChanges(_) => Some("left unavailable".to_owned()),
         Partition(_) | Topic(_) | Group(_) | Unnamed => {

@@ -15,8 +15,8 @@ mod sources;
 use std::cmp::Reverse;
 
 use reports::model::{
-    Anomaly, EffectKind, EffectLevel, EffectSubject, EffectUnit, Figures, Report, RunEffect, WARNING_US,
-    WaitReason, rank,
+    Anomaly, Check, EffectKind, EffectLevel, EffectSubject, EffectUnit, Figures, Report, RunEffect, Verdict,
+    WARNING_US, WaitReason, rank,
 };
 use reports::render::effects::describe;
 
@@ -53,6 +53,9 @@ pub fn of(report: &Report, limits: Limits) -> Vec<RunEffect> {
     };
     if !effects.iter().any(is_shown) {
         effects.extend(sources::of_unsettled(report));
+    }
+    if report.verdict == Verdict::Pass && effects.iter().all(|effect| effect.level > EffectLevel::Warning) {
+        effects.extend(sources::of_checks(report, Check::has_finding, "did not hold"));
     }
     effects.sort_by_key(rank);
     effects

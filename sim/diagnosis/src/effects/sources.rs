@@ -67,6 +67,9 @@ pub(super) fn all(report: &Report) -> Vec<RunEffect> {
     add_operations(report, &mut parts);
     add_streams(report, &mut parts);
     parts.extend(of_suspended_checks(report));
+    let is_warning =
+        |check: &Check| check.result == CheckResult::Violated && check.level != CheckLevel::Error;
+    parts.extend(of_checks(report, is_warning, "violated"));
     parts.extend(report.stalls().map(|(id, stall)| of_stall(id, stall)));
     parts.extend(report.clients.groups.iter().flat_map(|(id, group)| of_group(id, group)));
     parts.extend(report.clients.share_groups.iter().flat_map(|(id, group)| of_share_group(id, group)));
@@ -194,6 +197,16 @@ fn of_suspended_checks(report: &Report) -> Option<RunEffect> {
     let names: Vec<&str> = checks.iter().map(|check| check.name.as_str()).collect();
     let effect = part(&Deployment, EffectKind::NotChecked, checks.len() as u64, Times);
     Some(effect.described(format!("not checked: {}", names.join(", "))).because(reason))
+}
+
+/// Returns one effect that names the selected checks, with the first one's summary, if there are any.
+pub(super) fn of_checks(report: &Report, selects: fn(&Check) -> bool, result: &str) -> Option<RunEffect> {
+    let checks: Vec<&Check> = report.checks.iter().filter(|check| selects(check)).collect();
+    let reason = checks.first()?.summary.clone();
+    let names: Vec<&str> = checks.iter().map(|check| check.name.as_str()).collect();
+    let effect = part(&Deployment, EffectKind::CheckFinding, checks.len() as u64, Times);
+    let effect = effect.described(format!("{result}: {}", names.join(", "))).because(reason);
+    Some(RunEffect { level: EffectLevel::Warning, ..effect })
 }
 
 /// Returns the effect of a settle phase that gave up, if it did.

@@ -20,6 +20,18 @@ fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {
     }
 }
 
+/// Returns whether traffic of these classes, or of any class if there are none, can pass between two sets of hosts.
+/// Clients do not connect to each other, and take no part in replication or in the metadata quorum.
+fn has_links(plan: &Plan, left: &[HostId], right: &[HostId], classes: &[TrafficClass]) -> bool {
+    let has_server = |hosts: &[HostId]| hosts.iter().any(|host| plan.is_server(*host));
+    let is_internal = |class: &TrafficClass| !matches!(class, TrafficClass::Client | TrafficClass::Connect);
+    if classes.iter().any(is_internal) {
+        has_server(left) && has_server(right)
+    } else {
+        has_server(left) || has_server(right)
+    }
+}
+
 /// Returns all hosts that are not in `hosts`.
 fn others(injection: &Injection<'_>, hosts: &[HostId]) -> Vec<HostId> {
     injection.plan.hosts().map(|(id, _)| id).filter(|id| !hosts.contains(id)).collect()
@@ -143,7 +155,7 @@ pub(super) fn partition(
     if members.is_empty() || pairs.iter().any(|(left, right)| left.is_empty() || right.is_empty()) {
         return InjectionOutcome::NoTarget;
     }
-    if pairs.is_empty() {
+    if !pairs.iter().any(|(left, right)| has_links(injection.plan, left, right, &classes)) {
         return InjectionOutcome::NoEffect;
     }
     let isolated_hosts = if classes.is_empty() { isolated_hosts } else { Vec::new() };
@@ -171,6 +183,9 @@ fn partition_sides(
 ) -> InjectionOutcome {
     if left.is_empty() || right.is_empty() || (left.len() == 1 && left == right) {
         return InjectionOutcome::NoTarget;
+    }
+    if !has_links(injection.plan, &left, &right, classes) {
+        return InjectionOutcome::NoEffect;
     }
     // `split` puts the smaller half first, so that half counts as isolated.
     let isolated_hosts = if classes.is_empty() { left.clone() } else { Vec::new() };
@@ -226,7 +241,8 @@ pub(super) fn degrade(
         return InjectionOutcome::NoTarget;
     }
     let delay = delay.map(LatencyDist::of).filter(|delay| *delay != LatencyDist::Constant(0));
-    if delay.is_none() && loss.0 == 0 && bandwidth.is_none() {
+    if delay.is_none() && loss.0 == 0 && bandwidth.is_none() || !has_links(injection.plan, &left, &right, &[])
+    {
         return InjectionOutcome::NoEffect;
     }
     let mut description = Vec::new();

@@ -91,10 +91,7 @@ pub(super) fn rolling_restart(
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    // A verifier ignores a shutdown, so the restart would wait for it indefinitely.
-    let is_verifier =
-        |host| injection.plan.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier);
-    targets.retain(|host| injection.control.state(*host).is_running() && !is_verifier(*host));
+    targets.retain(|host| injection.control.state(*host).is_running());
     if targets.is_empty() {
         return InjectionOutcome::NoEffect;
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::IdleTimers;
 use broker::defects::DefectSet;
-use broker::io::{Address, Disk, Input};
+use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::Instant;
 
 use super::application::crash_in_poll;
@@ -12,8 +12,7 @@ use crate::client::{Consumer, ConsumerConfig};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::world::{FetchLag, StartError};
 
-/// The program of a consumer machine. It keeps reading when asked to shut down, because a run drains its
-/// producers and then waits for consumers to catch up.
+/// The program of a consumer machine. It has nothing to commit, and so exits at once when asked to shut down.
 #[derive(Debug, Clone)]
 pub struct ConsumeLoad {
     /// The name of the client, which is its default `client.id`.
@@ -52,6 +51,9 @@ struct ConsumeMachine {
 
 impl Machine for ConsumeMachine {
     fn step(&mut self, now: Instant, input: Input, _disk: &mut dyn Disk, out: &mut Outputs) {
+        if matches!(input, Input::ShutdownRequested) {
+            return out.effects.push(Effect::Halt { reason: ExitReason::ControlledShutdown });
+        }
         self.consumer.step(now, input, out);
         if !self.catches_exceptions {
             out.effects.list.extend(self.consumer.exception().map(crash_in_poll));

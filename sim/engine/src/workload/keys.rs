@@ -1,6 +1,7 @@
 //! Record keys: none, uniform or skewed.
 
 use bytes::Bytes;
+use plan::history::{DEFAULT_KEY_FORMAT, key_text};
 use plan::seed::ChaCha8Rng;
 use rand::Rng;
 
@@ -60,10 +61,7 @@ impl KeySampler {
                 self.sums.partition_point(|sum| *sum <= at)
             }
         };
-        Some(Bytes::from(match &self.format {
-            Some(format) => format.replace("{n}", &number.to_string()),
-            None => format!("k{number}"),
-        }))
+        Some(key_text(self.format.as_deref().unwrap_or(DEFAULT_KEY_FORMAT), number as u32).into())
     }
 }
 
@@ -81,10 +79,19 @@ mod tests {
         let mut counts = VecMap::new();
         for _ in 0..times {
             let key = draw.next(&mut rng).unwrap();
-            assert!(key_number(&key).is_some_and(|number| number < draw.n), "{key:?}");
+            assert!(key_number(DEFAULT_KEY_FORMAT, &key).is_some_and(|number| number < draw.n), "{key:?}");
             *counts.entry(key).or_default() += 1;
         }
         counts
+    }
+
+    #[test]
+    fn the_number_of_a_key_is_found_in_any_format() {
+        for format in ["k{n}", "{n}", "account-{n}7", "{n}/{n}"] {
+            assert_eq!(key_number(format, key_text(format, 120).as_bytes()), Some(120), "{format}");
+        }
+        assert_eq!(key_number("all", b"all"), Some(0));
+        assert_eq!(key_number("account-{n}", b"k1"), None);
     }
 
     #[test]

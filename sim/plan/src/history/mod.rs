@@ -160,9 +160,26 @@ impl Value {
     }
 }
 
-/// Parses the number of a generated key, such as `k7`.
-pub fn key_number(key: &[u8]) -> Option<u32> {
-    std::str::from_utf8(key).ok()?.strip_prefix('k')?.parse().ok()
+/// The `key_format` of a producer that sets none, and of the keys that a transform generates.
+pub const DEFAULT_KEY_FORMAT: &str = "k{n}";
+/// The part of a `key_format` that stands for the number of the key.
+const KEY_NUMBER: &str = "{n}";
+
+/// Returns the generated key with this number, such as `k7`.
+pub fn key_text(format: &str, number: u32) -> String {
+    format.replace(KEY_NUMBER, &number.to_string())
+}
+
+/// Returns the number of a generated key; `None` if the key lacks this format. A format without `{n}` has only key 0.
+pub fn key_number(format: &str, key: &[u8]) -> Option<u32> {
+    let key = std::str::from_utf8(key).ok()?;
+    if format == DEFAULT_KEY_FORMAT {
+        return key.strip_prefix('k')?.parse().ok();
+    }
+    let Some((prefix, _)) = format.split_once(KEY_NUMBER) else { return (key == format).then_some(0) };
+    let numbers = format.matches(KEY_NUMBER).count();
+    let digits = key.len().checked_sub(format.len() - numbers * KEY_NUMBER.len())? / numbers;
+    key.strip_prefix(prefix)?.get(..digits)?.parse().ok()
 }
 
 /// One or more consecutive values.

@@ -127,9 +127,8 @@ pub enum WorldEvent {
     PhaseStarted { name: String },
     /// The machine lost power while its disk was acknowledging syncs without performing them.
     SyncsLost,
-    /// The machine lost power and this batch was corrupted on disk. `is_in_open_segment`: the batch is in the
-    /// active segment of a broker that had not shut down cleanly.
-    BatchDamaged { log: LogId, batch: BatchSummary, is_in_open_segment: bool },
+    /// The machine lost power and this batch was corrupted on disk.
+    BatchDamaged { log: LogId, batch: BatchSummary, is_in_active_segment: bool },
     /// The machine lost power while one log directory, which held these logs, was acknowledging syncs without
     /// performing them.
     SyncsLostOf { logs: Vec<LogId> },

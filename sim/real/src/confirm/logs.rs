@@ -84,14 +84,14 @@ fn replicas_at(end: Offset, hosts: usize, leader: HostId, leads: Option<LeaderEp
 /// A connection to each broker.
 pub(super) struct LogReader {
     brokers: BTreeMap<HostId, ClusterClient>,
-    hosts: usize,
+    plan: Plan,
 }
 
 impl LogReader {
     pub fn new(plan: &Plan, network: &Network) -> LogReader {
         let brokers =
             plan.brokers().into_iter().map(|host| (host, client(network.address(host, Listener::Client))));
-        LogReader { brokers: brokers.collect(), hosts: plan.hosts.len() }
+        LogReader { brokers: brokers.collect(), plan: plan.clone() }
     }
 
     /// Enters the offsets of the leaders that respond. A client cannot see a log beyond its high watermark.
@@ -101,7 +101,7 @@ impl LogReader {
                 state.partitions.keys().filter(|partition| running_leader(state, partition) == Some(*host));
             for (partition, end) in list_offsets(broker, &led.cloned().collect::<Vec<_>>(), LATEST) {
                 let leads = state.partition(&partition).map(|partition| partition.leader_epoch);
-                state.replicas.insert(partition, replicas_at(end, self.hosts, *host, leads));
+                state.replicas.insert(partition, replicas_at(end, self.plan.hosts.len(), *host, leads));
             }
         }
     }
@@ -120,7 +120,7 @@ impl LogReader {
             for batch in readable_batches(response.records.unwrap_or_default()) {
                 next = batch.header.next_offset();
                 if !batch.header.is_control() {
-                    records.add_batch(&batch);
+                    records.add_batch(&batch, |record| self.plan.key_format(record.load()));
                 }
             }
             if next == from {

@@ -30,10 +30,9 @@ impl ClusterSet {
         let mut all = Vec::new();
         for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites.all) {
             recorder.stopped_early = stopped_early;
-            recorder.check_pending();
             let host_count =
                 recorder.plan.hosts().filter(|(host, _)| !recorder.plan.is_foreign(*host)).count();
-            let mut data = FinalData::read(&recorder, disks.by_ref().take(host_count).collect());
+            let mut data = FinalData::read(&mut recorder, disks.by_ref().take(host_count).collect());
             let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
             let logs = std::mem::replace(&mut data.logs, own_logs);
             let lacks_broker = recorder.view.has_node_out_of_service();

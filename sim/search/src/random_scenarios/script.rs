@@ -116,12 +116,20 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
     if has.safety && !has.zookeeper && !has.zookeeper_target {
         limits += "max_stuck = 0\n";
     }
+    // These checks only warn in a user's scenario. A named check must be exercised, which a lost site can prevent.
+    let mut strict = String::new();
+    if has.safety {
+        strict += "isr-stable = \"error\"\nmembers-kept = \"error\"\n";
+        if !script.faults.iter().any(|fault| matches!(fault.action, FaultAction::Site(SiteAction::Lose(_)))) {
+            strict += "groups-read = \"error\"\n";
+        }
+    }
     let chaos_ms = script.clock_ms.max(script.migration_ms.unwrap_or(upgrade_ms))
         + if needs_time { 8_000 } else { 3_000 };
     format!(
         "{}\n{elsewhere}\n[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
          [[phase]]\nname = \"settle\"\nheal = \"all\"\nuntil = \"drained && all_isr_full\"\nwithin = \"3m\"\n\n\
-         [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n\n\
+         [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n{strict}\n\
          [expect]\nunfired = \"accepted\"\naccept = {:?}\n{limits}",
         script.faults.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n"),
         accepted(base, &script.faults),

@@ -31,6 +31,10 @@ fn check(outcome: &RunOutcome, finding: &Finding) -> m::Check {
         evaluations: finding.evaluations,
         explained: finding.explained,
         causes: finding.causes.iter().copied().collect(),
+        anomalies: m::Anomaly::ALL
+            .into_iter()
+            .filter(|kind| finding.harms.iter().any(|harm| harm.anomaly == *kind))
+            .collect(),
         skipped: finding
             .skipped
             .iter()

@@ -8,11 +8,13 @@
 //! |---|---|
 //! | `batches.rs` | records that were acknowledged with an offset |
 //! | `unplaced.rs` | records that were acknowledged without one |
+//! | `disks.rs` | records whose hosts stay down, or whose metadata is lost |
 //! | `losses.rs` | the records that are lost at the end |
 //! | `reads.rs` | the progress of readers |
 //! | `totals.rs` | one outcome for each record, for the report |
 
 mod batches;
+mod disks;
 mod losses;
 mod reads;
 mod totals;
@@ -21,7 +23,8 @@ mod unplaced;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use broker::ids::{Offset, TopicPartition};
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicId, TopicPartition};
 use broker::time::Instant;
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
@@ -49,11 +52,16 @@ pub struct Ledger {
     in_log: RangeSet,
     acked: BTreeMap<usize, batches::AckedBatches>,
     unplaced: unplaced::Unplaced,
+    unchecked: Vec<disks::UncheckedRecords>,
+    /// The topics of which a broker has deleted a log after the checks had stopped.
+    deleted_unchecked: VecSet<TopicId>,
     reads: reads::Reads,
     /// How often an acknowledged batch was looked for in a log.
     pub comparisons: u64,
     /// The batches that the last leaders lack. Like the following fields, it is set at the end of the run.
     pub final_departures: Vec<Departure>,
+    /// The identities of the acknowledged records that are on no disk, if the checks have stopped before the end.
+    pub lost_unchecked: VecMap<TopicPartition, RangeSet>,
     /// The number of acknowledged batches whose partition has no leader at the end.
     pub without_leader: u64,
     /// The number of uncommitted batches that only a stopped leader has, which was not replaced yet.
@@ -168,10 +176,18 @@ impl Ledger {
         Some(departure)
     }
 
-    /// Looks for the remaining batches of a log on its last leader.
+    /// Looks for the remaining batches of a log on its last leader. If that broker is out of service and has lost records,
+    /// any replica counts.
     fn close_log(&mut self, index: usize, mut acked: batches::AckedBatches, end: &EndOfRun, model: &Model) {
         let log = model.log(index);
-        let host = model.final_leader(log).and_then(|node| model.host_of(node));
+        let node = model.final_leader(log);
+        let host = node.and_then(|node| model.host_of(node));
+        if !end.is_site_lost && !node.is_some_and(|node| model.is_serving(node)) {
+            self.close_destroyed(index, &mut acked, model);
+            if host.and_then(|host| log.replica(host)).is_some_and(|replica| replica.lost.is_some()) {
+                return self.enter_remaining(&acked, index, model);
+            }
+        }
         // A site can be lost before the election after a restart. `mirror-copies-all` reports its records.
         let leader = host
             .and_then(|host| log.replica(host))
@@ -215,9 +231,8 @@ impl Model {
         read.map_or(0, |read| read.start)
     }
 
-    /// Enters the records that an event sends or fails. [`Model::observe`] does this; call it for the events after the
-    /// model has stopped.
-    pub fn count_sends(&mut self, event: &TraceEvent) {
+    /// Enters the records that an event sends or fails.
+    fn count_sends(&mut self, event: &TraceEvent) {
         let ledger = &mut self.ledger;
         let (outcome, values) = match &event.data {
             EventData::Client(HistoryEvent::Sent { values, .. }) => {
@@ -273,6 +288,7 @@ impl Model {
 
     /// Decides the outcomes that depend on the final logs.
     pub fn close_ledger(&mut self, end: &EndOfRun) {
+        self.open_stopped_disks(end);
         let mut ledger = std::mem::take(&mut self.ledger);
         for (index, acked) in std::mem::take(&mut ledger.acked) {
             ledger.close_log(index, acked, end, self);

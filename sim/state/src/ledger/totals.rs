@@ -113,6 +113,14 @@ impl Ledger {
                 lost.remove_range(from, to);
             }
         }
+        for (partition, records) in &self.lost_unchecked {
+            for (from, to) in
+                records.ranges().flat_map(|ids| lost.overlaps(ids.start, ids.end)).collect::<Vec<_>>()
+            {
+                topics.entry(partition.topic.to_string()).or_default().insert_range(from, to);
+                lost.remove_range(from, to);
+            }
+        }
         for ids in lost.ranges() {
             if let Some(producer) = model.config().producer_of(Value(ids.start as u64)) {
                 topics.entry(producer.topic.clone()).or_default().insert_range(ids.start, ids.end);

@@ -113,6 +113,12 @@ impl Unplaced {
     }
 }
 
+/// Returns whether every replica of a log has lost all its records.
+fn is_destroyed(log: &LogModel) -> bool {
+    log.replicas.values().any(|replica| replica.lost.is_some())
+        && log.replicas.values().all(|replica| replica.chain.end() == 0)
+}
+
 /// Returns the offset below which a log may have deleted or compacted records.
 fn removed_end(log: &LogModel) -> Offset {
     if log.is_deleted {
@@ -169,9 +175,10 @@ impl Ledger {
             for (from, to) in found.gaps(records.ids.start, records.ids.end) {
                 let absence = if may_be_removed && !above.contains(from) {
                     Absence::MayBeRemoved
-                } else if end.is_final()
-                    && end.logs.contains_key(&records.partition)
-                    && (is_led || !above.contains(from))
+                } else if log.is_some_and(|log| is_destroyed(model.log(log)))
+                    || end.is_final()
+                        && end.logs.contains_key(&records.partition)
+                        && (is_led || !above.contains(from))
                 {
                     Absence::Lost
                 } else {

@@ -121,7 +121,12 @@ impl Model {
         let in_sync = state.isr.iter().filter(|member| self.is_serving(**member));
         let in_sync: Vec<HostId> = in_sync.filter_map(|member| self.host_of(*member)).collect();
         for host in in_sync {
-            self.logs[index].replica_mut(host).unclean_shutdown = None;
+            // With a failed log directory, a broker may take a replica that it does not have for one of those in it.
+            let is_offline =
+                self.hosts[host.0 as usize].has_failed_dir && self.logs[index].replica(host).is_none();
+            let replica = self.logs[index].replica_mut(host);
+            replica.unclean_shutdown = None;
+            replica.is_offline |= is_offline;
         }
         let is_forced = self.elr_settings.has_min_isr_changed(&id.partition.topic, event.at);
         let lost_elr = self.was_elr_disabled();
@@ -289,6 +294,7 @@ impl Model {
             WorldEvent::Stopped { kind } => {
                 host.last_voters = std::mem::take(&mut host.voters);
                 host.quorum_state = None;
+                host.has_failed_dir = false;
                 host.was_clean_shutdown = kind.is_controlled_shutdown();
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     host.lost_disks += 1;
@@ -322,6 +328,7 @@ impl Model {
     /// A broker cannot name the logs of a directory that fails at its start. They are those that it has not reopened.
     pub(super) fn log_dir_failed(&mut self, event: &TraceEvent, host: HostId, path: &str, logs: &[LogId]) {
         self.unclean_shutdown(event, host, false);
+        self.hosts[host.0 as usize].has_failed_dir = true;
         let is_closed = |log: &LogModel| log.replica(host).is_some_and(|replica| replica.is_closed);
         for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id) || is_closed(log)) {
             log.replica_mut(host).is_offline = true;

@@ -14,6 +14,16 @@ use super::{
 use crate::{Model, ModelStep};
 
 impl LogModel {
+    /// Notes that an earlier run has deleted the start of a replica, so that the hashes of the replicas cover different
+    /// offsets.
+    fn unanchor(&mut self) {
+        self.has_unknown_prefix = true;
+        self.committed.unanchor();
+        for replica in self.replicas.values_mut() {
+            replica.chain.unanchor();
+        }
+    }
+
     /// Notes a replica that an earlier run has left, whose local log begins at `local_start`.
     fn inherit(&mut self, local_start: Offset, batches: &[BatchSummary]) {
         // Only committed records are deleted from a disk.
@@ -26,6 +36,27 @@ impl LogModel {
 }
 
 impl Model {
+    /// Finds out what the replicas have kept that lost their power or their disk, and have not been opened since.
+    pub(crate) fn open_stopped_disks(&mut self, end: &crate::EndOfRun) {
+        for (&host, stored) in end.disks.iter().filter(|_| !end.is_site_lost) {
+            for index in 0..self.logs.len() {
+                let log = &self.logs[index];
+                let Some(replica) = log.replica(host).filter(|replica| replica.power_loss.is_some()) else {
+                    continue;
+                };
+                if log.is_deleted || log.id.partition.topic.starts_with("__") {
+                    continue;
+                }
+                let stored = stored.iter().find(|stored| stored.id == log.id);
+                let offsets = stored.map_or(0..0, |stored| stored.offsets.clone());
+                let batches = stored.map_or(&[][..], |stored| &stored.batches);
+                let high_watermark = replica.high_watermark.min(offsets.end);
+                self.on_log_opened(index, host, offsets, high_watermark, batches, &mut ModelStep::default());
+                self.logs[index].replica_mut(host).is_closed = true;
+            }
+        }
+    }
+
     pub(super) fn on_log_opened(
         &mut self,
         index: usize,
@@ -44,7 +75,11 @@ impl Model {
         let first = batches.first().map_or(local_start, |batch| batch.base_offset);
         let previous_chain = log.replica(host).map(|replica| &replica.chain);
         let mut chain = HashChain::starting_at(first, previous_chain.into_iter().chain([&log.committed]));
-        if log.compacted.predates_run {
+        let has_replica = log.replicas.contains_key(&host);
+        if !has_replica && self.config.has_external_clients && !chain.is_anchored() {
+            log.unanchor();
+        }
+        if log.compacted.predates_run || log.has_unknown_prefix {
             chain.unanchor();
         }
         chain.reserve_for(batches.len());
@@ -59,7 +94,6 @@ impl Model {
         if chain.hash_at(log.committed.merged_end()).is_some() {
             chain.merge(log.committed.merged_end());
         }
-        let has_replica = log.replicas.contains_key(&host);
         if !has_replica && self.config.has_external_clients {
             log.inherit(local_start, batches);
             self.has_inherited_logs |= log_end > 0;

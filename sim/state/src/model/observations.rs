@@ -92,9 +92,12 @@ impl Model {
                 if let Some(view) = leader {
                     self.committed(index, host, *to, view, step);
                     self.commit_dead_letters(index, host);
-                    if step.is_current_leader && self.logs[index].uses_old_min_isr(view) {
+                    if step.is_current_leader
+                        && self.logs[index].uses_old_min_isr(view)
+                        && self.was_min_isr_valid(index, view.min_isr)
+                    {
                         let description =
-                            format!("{} has not yet applied a larger min.insync.replicas", self.name(host));
+                            format!("{} commits with min.insync.replicas={}", self.name(host), view.min_isr);
                         self.logs[index]
                             .copies
                             .committed_under_old_min_isr

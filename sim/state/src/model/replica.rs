@@ -261,6 +261,8 @@ pub struct LogModel {
     /// Transactions that a leader aborted.
     pub(super) aborted: Vec<AbortedTransaction>,
     pub(super) inherited: InheritedBatches,
+    /// Whether a replica that an earlier run has left begins above offset 0.
+    pub(super) has_unknown_prefix: bool,
     /// Whether eligible leader replicas were enabled while the partition had no leader, so that the
     /// controller never recorded a last known leader (KIP-966).
     pub lacks_last_leader: bool,
@@ -318,6 +320,7 @@ impl LogModel {
             appends_by_epoch: VecMap::new(),
             aborted: Vec::new(),
             inherited: InheritedBatches::default(),
+            has_unknown_prefix: false,
             lacks_last_leader: false,
             leaderless: None,
             resent_write: None,

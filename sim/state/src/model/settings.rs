@@ -55,7 +55,7 @@ impl<T: PartialEq> History<T> {
     }
 }
 
-/// A part of a node that has configs. A controller ignores the dynamic configs of single brokers.
+/// A part of a node that has configs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Role {
     Broker,
@@ -165,6 +165,34 @@ impl Model {
     /// Returns every configuration that some node may apply to a topic now.
     pub fn topic_configs(&self, topic: &str) -> &[TopicConfig] {
         self.settings.topic(topic).map_or(&[], |topic| &topic.possible)
+    }
+
+    /// Returns a topic's `min.insync.replicas` on each controller, without the dynamic configs of single nodes.
+    pub fn shared_min_isrs<'a>(&'a self, topic: &str) -> impl Iterator<Item = i32> + use<'a> {
+        let Settings { values, nodes, upgraded, .. } = &self.settings;
+        let overrides = values.get(&ConfigResource::Topic(topic.to_owned())).cloned().unwrap_or_default();
+        nodes.keys().filter(|(_, role)| *role == Role::Controller).filter_map(move |(host, _)| {
+            let file = upgraded.get(host).unwrap_or(self.config.plan.hosts[host.0 as usize].config.typed());
+            let shared = file.with_overrides(values.get(&ConfigResource::Brokers));
+            Some(TopicConfig::resolve(&shared, &overrides).ok()?.min_insync_replicas)
+        })
+    }
+
+    /// Returns whether a log has ever needed only this many in-sync replicas, on any node.
+    pub(super) fn was_min_isr_valid(&self, log: usize, min_isr: i32) -> bool {
+        let log = self.log(log);
+        let mut configs = self.past_topic_configs(&log.id.partition.topic).iter();
+        log.copies.fewest_replicas <= min_isr as usize
+            || configs.any(|config| config.min_insync_replicas <= min_isr)
+    }
+
+    /// Returns whether a topic's `min.insync.replicas` has changed on any node.
+    pub fn has_changed_min_isr(&self, topic: &str) -> bool {
+        let Some(topic) = self.settings.topic(topic) else { return false };
+        let differ = |pair: &[(usize, Option<usize>)]| {
+            topic.past[pair[0].0].min_insync_replicas != topic.past[pair[1].0].min_insync_replicas
+        };
+        topic.nodes.values().any(|history| history.0.windows(2).any(differ))
     }
 
     /// Returns every configuration that a topic has had on any node.

@@ -23,6 +23,8 @@ pub struct Host {
     pub last_voters: Vec<NodeId>,
     /// Whether the host's last stop was a clean shutdown.
     pub(super) was_clean_shutdown: bool,
+    /// Whether a log directory has failed since the host last started.
+    pub(super) has_failed_dir: bool,
     /// A recent high watermark of the node's metadata log, with its time.
     pub(super) fetched_metadata: (Offset, Instant),
     /// The offset below which the node must have applied the metadata log.

@@ -23,7 +23,10 @@ fn fails_with(test: Test, words: &str) -> Failure {
 
 #[test]
 fn a_panic_is_the_failure_of_the_application() {
-    let failure = fails_with(job(|_| async { assert_eq!(1 + 1, 3, "wrong sum") }), "FAIL job-0 panicked");
+    let failure = fails_with(
+        job(|_| async { assert_eq!(1 + 1, 3, "wrong sum") }),
+        "FAIL no fault injected; job-0 panicked",
+    );
     assert!(failure.seed == Some(1) && !failure.to_string().contains("internal"), "{failure}");
 }
 

@@ -182,7 +182,7 @@ pub fn describe_abort(reason: &AbortReason) -> String {
             let which = if *is_checkpointed { "checkpointed" } else { "open" };
             format!("{}, which aborted the {which} transaction of {}", describe_fencing(fencing), fencing.fenced)
         }
-        AbortReason::Error(None) => "the producer got an error, and its transaction was aborted".to_owned(),
+        AbortReason::Error(None) => "the producer got an error, and did not commit its transaction".to_owned(),
         AbortReason::Error(Some(cause)) => {
             format!("a transaction was aborted after {}", cause.text())
         }

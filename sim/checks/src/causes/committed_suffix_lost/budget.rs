@@ -103,10 +103,10 @@ fn all_copies_destroyed(log: &LogModel, model: &Model) -> Option<LossReason> {
 /// record at `from`.
 pub fn replica_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
     let raised = || {
-        Some(LossAllowance {
-            reason: LossReason::MinIsrRaised,
-            responsible: vec![log.copies.committed_under_old_min_isr.clone()?],
-        })
+        let commit = log.copies.committed_under_old_min_isr.clone()?;
+        let is_changed = model.has_changed_min_isr(&log.id.partition.topic);
+        let reason = if is_changed { LossReason::MinIsrRaised } else { LossReason::LowerMinIsrOnLeader };
+        Some(LossAllowance { reason, responsible: vec![commit] })
     };
     let released = || {
         let since = log.committed_without.get(&host)?.clone();

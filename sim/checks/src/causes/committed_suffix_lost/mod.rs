@@ -20,6 +20,8 @@ pub enum LossReason {
     RequestedElection { log: usize, copies: usize },
     /// The leader committed records under an old `min.insync.replicas` that had since been raised.
     MinIsrRaised,
+    /// The leader needed fewer in-sync replicas than the controller, because of its own config or an earlier assignment.
+    LowerMinIsrOnLeader,
     /// In ZooKeeper mode, the leader no longer waited for an ISR member that a reassignment was removing.
     Released,
     /// The last member of the ISR lost records, without eligible leader replicas.
@@ -135,6 +137,10 @@ impl Behaviour for LossReason {
             }
             LossReason::MinIsrRaised => {
                 "min.insync.replicas was raised, but the leader had not yet applied the change".to_owned()
+            }
+            LossReason::LowerMinIsrOnLeader => {
+                "the leader committed with fewer in-sync replicas than the controller's min.insync.replicas"
+                    .to_owned()
             }
             LossReason::LastInSync { has_lost_disk: true, .. } => {
                 "the last in-sync replica lost its disk".to_owned()

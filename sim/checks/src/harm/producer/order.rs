@@ -6,7 +6,7 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
-use plan::history::{HistoryEvent, Value};
+use plan::history::{HistoryEvent, Value, key_text};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::render::counted;
 use state::dense_map::DenseMap;
@@ -21,10 +21,10 @@ use crate::{Check, Findings, Interest};
 #[derive(Debug, Error)]
 enum OrderViolation {
     #[error(
-        "{topic}: producers {producer} and {other_producer} sent key k{key} to different partitions, \
+        "{topic}: producers {producer} and {other_producer} sent key {key} to different partitions, \
          expected one"
     )]
-    KeySplitBetweenProducers { topic: String, producer: u32, other_producer: u32, key: u32 },
+    KeySplitBetweenProducers { topic: String, producer: u32, other_producer: u32, key: String },
     #[error("{topic}: expected each key of a producer in one partition, but {}", moved.describe())]
     KeysMoved { topic: String, moved: MovedKeys },
     #[error(
@@ -94,8 +94,8 @@ impl KeyOrder {
     }
 
     /// Finds the keys whose records are spread over several partitions.
-    fn moved(&mut self, sent: &[KeyedRecord], findings: &mut Findings) -> MovedKeys {
-        let mut moved = MovedKeys::default();
+    fn moved(&mut self, sent: &[KeyedRecord], format: &str, findings: &mut Findings) -> MovedKeys {
+        let mut moved = MovedKeys { format: format.to_owned(), ..MovedKeys::default() };
         for of_one_key in sent.chunk_by(|a, b| a.0 == b.0 && a.1.producer() == b.1.producer()) {
             let (key, _, first_partition) = of_one_key[0];
             let mut displaced = of_one_key.iter().filter(|(_, _, partition)| *partition != first_partition);
@@ -123,6 +123,8 @@ struct MovedKeys {
     /// and producer, and the first such record.
     by_workload: VecMap<u32, (u64, Value)>,
     keys: VecSet<u32>,
+    /// The `key_format` of the keys.
+    format: String,
     /// For each reader, the number of records received before an earlier record with the same key.
     early: VecMap<String, u64>,
 }
@@ -131,7 +133,8 @@ impl MovedKeys {
     /// Returns, for example, `keys k3, k7 moved; group-0 got 2 records too early`.
     fn describe(&self) -> String {
         const NAMED: usize = 5;
-        let named: Vec<String> = self.keys.iter().take(NAMED).map(|key| format!("k{key}")).collect();
+        let named: Vec<String> =
+            self.keys.iter().take(NAMED).map(|key| key_text(&self.format, *key)).collect();
         let keys = match self.keys.len() {
             1 => format!("key {}", named[0]),
             few if few <= NAMED => format!("keys {}", named.join(", ")),
@@ -145,11 +148,8 @@ impl MovedKeys {
     }
 }
 
-/// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one
-/// partition.
-fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) -> Vec<KeyedRecord> {
-    let keyed_writers = model.config().producers.iter().filter(|producer| producer.partitions_by_key);
-    let loads: Vec<u32> = keyed_writers.map(|producer| producer.number).collect();
+/// Returns the records that these producers wrote to a topic, sorted; nothing if every key is in one partition.
+fn keyed(end: &EndOfRun, topic: &str, loads: &[u32], findings: &mut Findings) -> Vec<KeyedRecord> {
     let records = || {
         let matching = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
         let all = matching.flat_map(|(partition, records)| {
@@ -175,7 +175,7 @@ fn follows_hash((key, value, partition): KeyedRecord, topic: &str, model: &Model
     let fewest = planned.map_or(1, |spec| spec.partitions.max(1) as usize);
     let partial =
         model.partial_topics().get(topic).into_iter().flat_map(|partial| partial.counts.iter().copied());
-    let hashed = hash.of(format!("k{key}").as_bytes()) as usize;
+    let hashed = hash.of(key_text(config.plan.key_format(value.load()), key).as_bytes()) as usize;
     (fewest..=model.logs_of(topic).count()).chain(partial).any(|count| hashed % count == partition as usize)
 }
 
@@ -214,7 +214,7 @@ fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings:
             topic: topic.to_owned(),
             producer: load,
             other_producer: other_load,
-            key,
+            key: key_text(model.config().plan.key_format(load), key),
         };
         let anomaly = ObservedAnomaly::new(
             AnomalyKind::Reordered,
@@ -241,17 +241,18 @@ impl Check for KeyOrder {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let writers = model.config().producers.iter().filter(|producer| producer.partitions_by_key);
-        let topics: VecSet<&str> = writers.map(|producer| producer.topic.as_str()).collect();
-        for topic in topics.into_iter().filter(|topic| model.partition_count(topic) > 1) {
-            let sent = keyed(end, topic, model, findings);
+        // Only the producers with one `key_format` share keys.
+        let mut writers = VecMap::<(&str, &str), Vec<u32>>::new();
+        for producer in model.config().producers.iter().filter(|producer| producer.partitions_by_key) {
+            let format = model.config().plan.key_format(producer.number);
+            writers.entry((&producer.topic, format)).or_default().push(producer.number);
+        }
+        for ((topic, format), loads) in
+            writers.into_iter().filter(|((topic, _), _)| model.partition_count(topic) > 1)
+        {
+            let sent = keyed(end, topic, &loads, findings);
             compare_producers(&sent, topic, model, findings);
-            let moved = self.moved(&sent, findings);
-            let kind = if model.config().may_be_read(topic) {
-                AnomalyKind::Reordered
-            } else {
-                AnomalyKind::Conflict
-            };
+            let moved = self.moved(&sent, format, findings);
             for (load, (records, earliest)) in &moved.by_workload {
                 // Another partition count explains a move only to the partition that the key's hash then selects.
                 let mut of_producer = sent.iter().filter(|record| record.1.load() == *load);
@@ -259,7 +260,7 @@ impl Check for KeyOrder {
                 let scope =
                     if is_hashed { Some(Subject::Keys(topic.into()).at(earliest.0 as i64)) } else { None };
                 let problem = OrderViolation::KeysMoved { topic: topic.to_owned(), moved: moved.clone() };
-                let anomaly = ObservedAnomaly::new(kind, scope, problem).in_topic(topic);
+                let anomaly = ObservedAnomaly::new(AnomalyKind::Reordered, scope, problem).in_topic(topic);
                 findings.anomaly(ObservedAnomaly {
                     detail: format!(", and {}", moved.describe()),
                     ..anomaly.with_record_count(*records)
@@ -508,13 +509,13 @@ mod tests {
         }
 
         #[test]
-        fn without_readers_no_record_is_delivered_early() {
+        fn a_key_that_moves_is_reordered_also_without_a_reader() {
             let mut config = config();
             for consumer in &mut config.consumers {
                 consumer.is_verifier = true;
             }
             let result = growing_with(config, 1).verdict(NAME);
-            assert_eq!((result.outcome(), result.explained, result.harms.len()), (Outcome::Harm, 1, 0));
+            assert_eq!((result.outcome(), result.explained, result.harms.len()), (Outcome::Harm, 1, 1));
         }
 
         #[test]

@@ -16,6 +16,7 @@ use reports::model::HarmSubject;
 use state::{Commit, GroupPartition, LogModel, Model, ModelStep};
 use thiserror::Error;
 
+use super::stored_commits::StoredCommits;
 use crate::anomaly::{AnomalyKind, ObservedAnomaly, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
@@ -44,9 +45,9 @@ enum CommitViolation {
 /// later: the offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen
 /// `offset-commit-regression`.
 ///
-/// A commit that a client has seen acknowledged was accepted by a coordinator.
+/// A commit that a client has seen acknowledged was accepted by a coordinator, and is in the log of the next one.
 #[derive(Debug, Default)]
-pub struct CommittedOffsetsDurable;
+pub struct CommittedOffsetsDurable(StoredCommits);
 
 /// Reports an acknowledged commit that no coordinator has accepted.
 fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
@@ -127,10 +128,27 @@ fn check_fetched(
 impl Check for CommittedOffsetsDurable {
     fn interest(&self) -> Interest {
         Interest::GROUP_CLIENT
+            .and(Interest::GROUP)
+            .and(Interest::LEADER_APPENDED)
+            .and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
+        if let Some((log, leader)) = step.log.zip(step.takeover) {
+            self.0.on_takeover(log, leader, model, findings);
+        }
         match (&event.data, event.host) {
+            (
+                EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }),
+                Some(host),
+            ) => {
+                self.0.on_accepted((group.clone(), partition.clone()), *offset, host, event);
+            }
+            (EventData::Node(Observation::Appended { .. }), Some(host)) => {
+                if let Some(log) = step.log {
+                    self.0.on_appended(log, host, model);
+                }
+            }
             (
                 EventData::Client(HistoryEvent::OffsetsFetched {
                     group, sent_at: requested_at, offsets, ..
@@ -145,7 +163,9 @@ impl Check for CommittedOffsetsDurable {
             }
             (EventData::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
                 for (partition, offset) in offsets {
-                    check_acked(&(group.clone(), partition.clone()), *offset, model, findings);
+                    let key = (group.clone(), partition.clone());
+                    check_acked(&key, *offset, model, findings);
+                    self.0.on_confirmed(&key, *offset, model, findings);
                 }
             }
             _ => {}
@@ -278,6 +298,33 @@ mod tests {
         }
 
         const NAME: &str = "committed-offsets-durable";
+
+        #[test]
+        fn the_next_coordinator_has_a_confirmed_commit() {
+            for (is_confirmed, expected) in [(true, Outcome::Violated), (false, Outcome::Vacuous)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace
+                    .coordinate(0)
+                    .create_offsets_log(1)
+                    .wait(1)
+                    .accepted("a", 1, 5)
+                    .at_same_time()
+                    .append_group_record();
+                if is_confirmed {
+                    trace.commit_acked(5);
+                }
+                trace.coordinate(1);
+                assert_eq!(trace.outcome(NAME), expected, "{is_confirmed}");
+            }
+        }
+
+        #[test]
+        fn a_deposed_coordinator_confirms_no_commit_that_its_successor_lacks() {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).create_offsets_log(1).coordinate(1).wait(1);
+            trace.accepted("a", 1, 5).at_same_time().append_group_record().commit_acked(5);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
+        }
 
         /// Ends a trace with an OffsetFetch that returns `offset`.
         fn fetch(trace: &mut TraceBuilder, offset: Option<i64>) -> Outcome {

@@ -62,11 +62,22 @@ impl TraceBuilder {
         self.elect_coordinator(Some(0), 2).become_coordinator(0, 2, 0)
     }
 
+    /// Gives a broker an empty replica of the offsets topic's partition.
+    pub fn create_offsets_log(&mut self, host: u32) -> &mut TraceBuilder {
+        self.node(host, Observation::LogCreated { log: offsets() })
+    }
+
+    /// Makes broker 0, the coordinator in epoch 0, append a record.
+    pub fn append_group_record(&mut self) -> &mut TraceBuilder {
+        self.node(
+            0,
+            Observation::Appended { log: offsets(), role: AppendRole::Leader(0), batch: batch(0, 1, 0, 1) },
+        )
+    }
+
     /// Makes broker 0, the coordinator in epoch 0, append a record and commit it.
     pub fn persist_group(&mut self) -> &mut TraceBuilder {
-        let log = offsets();
-        let batch = batch(0, 1, 0, 1);
-        self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch });
+        self.append_group_record();
         let isr = vec![NodeId(0)];
         let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
         let log = offsets();

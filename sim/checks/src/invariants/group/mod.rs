@@ -7,6 +7,7 @@
 //! | `restarts.rs` | when a group may restart from epoch 0 |
 //! | `commit_fencing.rs` | `commit-fencing` |
 //! | `commits.rs` | `committed-offsets-durable`, `commits-behind-reads` |
+//! | `stored_commits.rs` | the part of `committed-offsets-durable` that compares logs |
 //! | `fixture.rs` | traces of a group, for tests |
 //! | `handover.rs` | `group-resumes`, `group-hands-over` |
 //! | `members.rs` | `heartbeat-fencing` |
@@ -21,6 +22,7 @@ mod handover;
 mod members;
 mod restarts;
 mod retained;
+mod stored_commits;
 
 pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribed};
 pub use balance::GroupBalanced;

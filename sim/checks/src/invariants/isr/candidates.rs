@@ -391,7 +391,11 @@ mod tests {
         use super::*;
 
         fn committed() -> TraceBuilder {
-            let mut trace = TraceBuilder::started(config());
+            committed_with(config())
+        }
+
+        fn committed_with(config: state::CheckerConfig) -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config);
             trace.elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             trace
         }
@@ -460,8 +464,10 @@ mod tests {
         /// commit. Found by the random plan any-820028360.
         #[test]
         fn records_committed_under_an_old_min_isr_may_be_missing() {
-            for (min_isr, expected) in [(1, Outcome::Harm), (2, Outcome::Violated)] {
-                let mut trace = committed();
+            for (configured, min_isr, expected) in
+                [("1", 1, Outcome::Harm), ("2", 1, Outcome::Violated), ("1", 2, Outcome::Violated)]
+            {
+                let mut trace = committed_with(config().with_setting("min.insync.replicas", configured));
                 trace.register_partition(|state| {
                     state.isr = nodes(&[0]);
                     state.elr = nodes(&[1]);

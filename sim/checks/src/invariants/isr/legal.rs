@@ -91,7 +91,8 @@ struct IsrProposal {
 /// Returns a problem unless the controller's `min.insync.replicas` is one that the plan or an
 /// operator has set.
 fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<IsrViolation> {
-    let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
+    let topic = &model.log(change.log).id.partition.topic;
+    let configs = model.topic_configs(topic);
     // A migration copies a partition before the configs of its topic.
     let may_be_copy = change.before.is_none() && !model.config().plan.migration_controllers().is_empty();
     if may_be_copy || model.config().has_external_clients {
@@ -99,7 +100,8 @@ fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnaps
     }
     let expected = configs.last()?.min_insync_replicas;
     let is_set = configs.iter().any(|config| config.min_insync_replicas == current.min_isr);
-    if is_set {
+    // Every controller reports a change alike, and so without the dynamic configs of its own node id.
+    if is_set || model.shared_min_isrs(topic).any(|min_isr| min_isr == current.min_isr) {
         return None;
     }
     Some(IsrViolation::WrongMinIsr { min_isr: current.min_isr, expected })
@@ -115,8 +117,9 @@ fn check_isr(
     let stays = |member: &NodeId| is_lagging && before.is_some_and(|before| before.isr.contains(member));
     let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member) && !stays(member));
     let is_fenced = |member: NodeId, is_unchanged: bool| {
+        // The copy gives a partition without a state all its replicas as the ISR (`ZkTopicMigrationClient`).
         let was_copied =
-            model.is_fenced_before_copy(member) && before.is_some_and(|before| before.isr.contains(&member));
+            model.is_fenced_before_copy(member) && before.is_none_or(|before| before.isr.contains(&member));
         let may_seem_live =
             is_lagging && model.may_seem_live(member) && (is_unchanged || !model.is_known_dead(member));
         model.cluster().is_fenced(member) != Some(false) && !was_copied && !may_seem_live

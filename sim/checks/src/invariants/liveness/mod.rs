@@ -5,14 +5,17 @@
 //! | file | checks |
 //! |---|---|
 //! | `failover.rs` | `leader-elected`, which applies during the run |
+//! | `groups.rs` | `groups-read` |
 //! | `partitions.rs` | `brokers-unfenced`, `isr-proposals-resolve`, `replicas-converge`, `reassignment-completes`, `isr-full` |
 //! | `quorum.rs` | `metadata-converges`, `quorum-leader-elected`, `voter-changes-complete` |
 
 mod failover;
+mod groups;
 mod partitions;
 mod quorum;
 
 pub use failover::LeaderElected;
+pub use groups::GroupsRead;
 pub use partitions::{
     BrokersUnfenced, IsrFull, IsrProposalsResolve, ReassignmentCompletes, ReplicasConverge,
 };

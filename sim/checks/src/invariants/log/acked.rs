@@ -21,6 +21,8 @@ use crate::{Check, Findings, Interest};
 enum AckViolation {
     #[error("{partition} lacks {count} records that were {} at {at}", how_written(*acks))]
     Absent { partition: TopicPartition, count: u64, acks: Acks, at: Instant },
+    #[error("{records} acknowledged records of {partition} are on no disk")]
+    OnNoDisk { records: u64, partition: TopicPartition },
     #[error(
         "{records} acknowledged records of {partition} were deleted, but no request or retention rule \
          covers them"
@@ -145,6 +147,32 @@ pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Fi
                 );
             }
         }
+    }
+}
+
+/// Reports the acknowledged records that are on no disk, after the checks have stopped at an event. `diverged` is the
+/// partition and the offset at which replicas began to differ, if that has stopped them.
+pub fn report_unchecked_losses(
+    stopped_at: u64,
+    diverged: Option<&(TopicPartition, Offset)>,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    for (partition, ids) in &model.ledger().lost_unchecked {
+        let scope = match diverged {
+            None => Some(Subject::Quorum.whole()),
+            Some((forked, offset)) => model
+                .log_of(forked)
+                .filter(|_| forked == partition)
+                .map(|log| Subject::Branch(log).at(*offset)),
+        };
+        let problem = AckViolation::OnNoDisk { records: ids.count(), partition: partition.clone() };
+        let anomaly = ObservedAnomaly::new(AnomalyKind::Lost, scope, problem)
+            .in_partition(partition)
+            .with_ids(ids.ranges())
+            .with_record_count(ids.count())
+            .occurred_at(stopped_at);
+        findings.anomaly(ObservedAnomaly { is_harm: true, ..anomaly });
     }
 }
 
@@ -399,7 +427,7 @@ mod tests {
         }
 
         #[test]
-        fn only_a_lost_site_ends_before_the_election_after_a_restart() {
+        fn a_record_that_stopped_replicas_have_is_lost_only_with_the_election() {
             let is_reported = |is_site_lost, is_elected| {
                 let mut trace = acked();
                 for host in 0..3 {
@@ -414,7 +442,7 @@ mod tests {
             };
             assert_eq!(
                 [is_reported(true, false), is_reported(false, false), is_reported(true, true)],
-                [false, true, true]
+                [false, false, true]
             );
         }
 

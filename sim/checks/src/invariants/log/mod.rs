@@ -21,7 +21,7 @@ mod retained;
 mod throttled;
 mod truncation;
 
-pub use acked::{AckedDurable, AckedWhenCommitted, report_absent};
+pub use acked::{AckedDurable, AckedWhenCommitted, report_absent, report_unchecked_losses};
 pub use compaction::{CompactionKeepsLatest, CompactionLag, OrderKept, TombstonesSeen};
 pub use flushed::FlushedBeforeAck;
 pub use matching::{LogBounds, LogMatching, TrueHighWatermarkMonotone, agrees_below_high_watermark};

@@ -264,7 +264,7 @@ mod tests {
         #[test]
         fn recovery_removes_a_corrupt_batch() {
             let batches = [batch(0, 1, 0, 1), batch(1, 1, 0, 2)];
-            for (kept, is_in_open_segment, result) in [
+            for (kept, is_in_active_segment, result) in [
                 (1, true, Outcome::Held),
                 (1, false, Outcome::Held),
                 (2, false, Outcome::Harm),
@@ -272,7 +272,10 @@ mod tests {
             ] {
                 let mut trace = TraceBuilder::started(config());
                 trace
-                    .world(1, WorldEvent::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment })
+                    .world(
+                        1,
+                        WorldEvent::BatchDamaged { log: log(), batch: batches[1], is_in_active_segment },
+                    )
                     .open(1, 1, &batches[..kept]);
                 assert_eq!(trace.outcome("recovery-finds-damage"), result);
             }

@@ -1,5 +1,6 @@
 //! Traces in which each check holds, and traces that violate it.
 
+use broker::ids::TopicPartition;
 use broker::ids::{LogId, NodeId, Offset, TopicId};
 use broker::metadata::ZkMigrationState::{self, Migration, PostMigration, PreMigration};
 use broker::trace::{
@@ -297,6 +298,23 @@ fn a_breakdown_is_explained_only_after_the_step_that_causes_it() {
             (|run| run.write(ZnodeWrite::KRaftController(None)), Violated),
             (|run| run.roll_back().write(ZnodeWrite::Migration(None)).provision().claim(), Held),
             (|run| run.roll_back().provision().claim(), Harm),
+        ],
+    );
+}
+
+#[test]
+fn the_copy_of_a_partition_without_a_state_has_every_replica_in_its_isr() {
+    fn copy_new(run: &mut Run) -> &mut Run {
+        let log = LogId { partition: TopicPartition::new("orders", 1), ..log() };
+        let state = run.trace.registration();
+        run.commit(MetadataEvent::PartitionChanged { log, election: Election::Clean, state })
+    }
+    assert_outcomes(
+        Run::claimed,
+        "isr-legal",
+        &[
+            (|run| copy_new(run.fence(2).copy(0, &[0, 1, 2])), Held),
+            (|run| copy_new(run.copy(0, &[0, 1, 2]).fence(2)), Violated),
         ],
     );
 }

@@ -307,9 +307,13 @@ impl ProducerIdUnique {
             owner: *owner,
         });
         self.blocks.insert(first, (end, broker));
+        self.extend_range(first, end);
+        problem
+    }
+
+    fn extend_range(&mut self, first: ProducerId, end: ProducerId) {
         let (low, high) = self.range.unwrap_or((first, end));
         self.range = Some((low.min(first), high.max(end)));
-        problem
     }
 
     fn check_owner(
@@ -341,6 +345,12 @@ impl Check for ProducerIdUnique {
                 findings.evaluations += 1;
                 self.allocated(*broker, *first, *size)
             }
+            // The controller epoch does not fence this write to ZooKeeper, so a former controller can still allocate a
+            // block after a migration has copied the metadata (`ZkProducerIdManager.getNewProducerIdBlock`).
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::ProducerIdsAllocated { first, size, .. },
+                ..
+            }) => return self.extend_range(*first, first + i64::from(*size)),
             EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. })
                 if batch.producer_id >= 0 =>
             {

@@ -182,7 +182,10 @@ fn a_trace_ends_at_the_requested_time() {
     assert!(!info.contains("fault stop#1 ends"), "it ends later");
     let debug = trace("debug", "4500ms");
     assert!(debug.contains("acked p-0#") && debug.lines().count() > info.lines().count(), "{debug}");
-    assert!(trace("off", "100").starts_with("INCONCLUSIVE  the run was stopped early on request"));
+    assert!(
+        trace("off", "100")
+            .starts_with("INCONCLUSIVE  no fault injected; the run was stopped early on request")
+    );
     assert!(!dir.path().join("kafkasim-out").exists(), "a replay writes nothing");
 }
 

@@ -230,13 +230,16 @@ fn harm_that_only_another_seed_has_is_named() {
 fn unread_records_are_worse_than_reordered_ones_and_the_hint_accepts_the_harm_of_all_seeds() {
     let (_, lost, _) = first_with(Verdict::Harm);
     let mut runs = Vec::new();
-    for (seed, anomaly, size) in [(1, Anomaly::Reordered, 50), (2, Anomaly::Unread, 5)] {
-        let effect = RunEffect { kind: EffectKind::Anomaly(anomaly), size, ..lost.effects[0].clone() };
+    for (seed, anomaly, size, cause) in [
+        (1, Anomaly::Reordered, 50, Some(reports::model::CauseKind::Repartitioned)),
+        (2, Anomaly::Unread, 5, lost.effects[0].cause),
+    ] {
+        let effect = RunEffect { kind: EffectKind::Anomaly(anomaly), size, cause, ..lost.effects[0].clone() };
         let mut figures = lost.figures.clone();
         figures.records.insert(effect.kind.name(), size);
         runs.push(seed_run(with_seed(Report { effects: vec![effect], figures, ..lost.clone() }, seed)));
     }
-    let parts = ["worst seed 2", "5 records unread on 1 of them", "\"reordered\"]", "only 2 seeds fitted"];
+    let parts = ["worst seed 2", "5 records unread on 1 of them", "\"repartitioned\"", "only 2 seeds fitted"];
     let verbose = render::run(&worst_report(&runs), &Style { has_details: true, ..Style::default() });
     assert_has(&verbose, &parts);
 }

@@ -180,7 +180,7 @@ fn a_bad_line_of_input_is_refused_with_its_number() {
 
 #[test]
 fn a_test_runner_runs_once_and_decides_the_result() {
-    for (status, word) in [(0, "PASS"), (1, "FAIL  the command failed: status 1")] {
+    for (status, word) in [(0, "PASS"), (1, "FAIL  no fault injected; the command failed: status 1")] {
         let folder = directory(&[]);
         let script = format!("echo run >>runs; sleep 5; echo 3 tests; exit {status}");
         let output = command(folder.path(), &["test", "--once", "--", "sh", "-c", &script]).output();

@@ -2,6 +2,7 @@
 
 mod as_in_kafka;
 mod determinism;
+mod fault_targets;
 mod museum;
 mod plans;
 mod random_scenarios;
@@ -10,4 +11,5 @@ mod run_scenarios;
 mod runs;
 mod shrink;
 mod summaries;
+mod verdicts;
 mod world_run;

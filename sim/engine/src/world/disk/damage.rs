@@ -26,6 +26,7 @@ struct BatchLocation {
     path: String,
     position: usize,
     batch: Batch,
+    is_in_active_segment: bool,
     /// Whether the batch is in the active segment of a broker that has not shut down cleanly, which recovery
     /// always verifies.
     is_in_open_segment: bool,
@@ -104,7 +105,7 @@ pub(super) fn damage(
     disk.preload(place.path.clone(), file.freeze());
     let log = place.log.clone();
     let batch = place.batch.header.summary();
-    Some(WorldEvent::BatchDamaged { log, batch, is_in_open_segment: place.is_in_open_segment })
+    Some(WorldEvent::BatchDamaged { log, batch, is_in_active_segment: place.is_in_active_segment })
 }
 
 /// Returns the batches that occur only once in a log's directory; with two copies, recovery might use the
@@ -119,10 +120,17 @@ fn batch_locations(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Batch
     let mut by_offset = VecMap::new();
     for (number, (path, bytes)) in files.iter().enumerate() {
         let mut position = 0;
-        let is_in_open_segment = is_unclean && number + 1 == files.len();
+        let is_in_active_segment = number + 1 == files.len();
+        let is_in_open_segment = is_unclean && is_in_active_segment;
         for batch in batches(bytes.clone()).flatten() {
-            let place =
-                BatchLocation { log: log.clone(), path: path.clone(), position, batch, is_in_open_segment };
+            let place = BatchLocation {
+                log: log.clone(),
+                path: path.clone(),
+                position,
+                batch,
+                is_in_active_segment,
+                is_in_open_segment,
+            };
             position += place.batch.bytes.len();
             by_offset
                 .entry(place.batch.header.base_offset)

@@ -158,7 +158,10 @@ fn a_correct_application_passes() {
         application(&behaviour);
     }
     let summary = test("dead-letters", &["--guarantee", "exactly-once"], 0);
-    assert_has(&summary, &["PASS 20 records in, 20 out; none missing, 0 repeated", "orders-dlt: 1 record"]);
+    assert_has(
+        &summary,
+        &["PASS no fault injected; 20 records in, 20 out; none missing, 0 repeated", "orders-dlt: 1 record"],
+    );
 }
 
 #[test]
@@ -185,19 +188,28 @@ fn input_that_was_never_committed_is_not_attributed_to_a_fault() {
 
 #[test]
 fn a_repeat_is_counted_and_is_harm_only_with_exactly_once() {
-    assert_has(&test("repeats", &[], 0), &["PASS 20 records in, 21 out; none missing, 1 repeated"]);
+    assert_has(
+        &test("repeats", &[], 0),
+        &["PASS no fault injected; 20 records in, 21 out; none missing, 1 repeated"],
+    );
     let summary = test("repeats", &["--guarantee", "exactly-once"], 1);
-    assert_has(&summary, &["HARM topic orders: 1 record repeated in the output"]);
+    assert_has(&summary, &["HARM no fault injected; topic orders: 1 record repeated in the output"]);
 }
 
 #[test]
 fn an_empty_topic_is_harm_and_output_without_ids_a_warning() {
-    assert_has(&test("writes-nothing", &["--guarantee", "none"], 1), &["HARM topic invoices: no output"]);
+    assert_has(
+        &test("writes-nothing", &["--guarantee", "none"], 1),
+        &["HARM no fault injected; topic invoices: no output"],
+    );
     assert_has(
         &test("writes-nothing", &[], 1),
         &["20 records missing from the output", "invoices: 0 records"],
     );
-    assert_has(&test("counts", &[], 0), &["WARNING topic orders: only counts were compared"]);
+    assert_has(
+        &test("counts", &[], 0),
+        &["WARNING no fault injected; topic orders: only counts were compared"],
+    );
 }
 
 #[test]
@@ -205,12 +217,15 @@ fn each_topic_may_have_its_own_group() {
     let producers = "producer=[{ topic = 'orders', records = 3 }, { topic = 'payments', records = 4 }]";
     let options =
         ["--set", producers, "--set", "application.0.reads=['orders', 'payments']", "--guarantee", "none"];
-    assert_has(&test("", &options, 0), &["PASS 7 records in, 3 out"]);
+    assert_has(&test("", &options, 0), &["PASS no fault injected; 7 records in, 3 out"]);
 }
 
 #[test]
 fn an_exit_fails_unless_a_fault_was_active_and_the_restart_recovers() {
-    assert_has(&test("exits", &[], 1), &["FAIL app-0 exited at ", "without a fault: status 1"]);
+    assert_has(
+        &test("exits", &[], 1),
+        &["FAIL no fault injected; app-0 exited at ", "without a fault: status 1"],
+    );
     let fault = ["--set", "fault=[{ at = '5s', pause = 'client(app-0)', for = '3s' }]"];
     assert_has(&test("exits", &fault, 0), &["WARNING app-0: exited once", " after fault-1"]);
     assert_has(&test("crashes", &fault, 1), &["app-0 is in a crash loop from "]);
@@ -219,7 +234,10 @@ fn an_exit_fails_unless_a_fault_was_active_and_the_restart_recovers() {
 #[test]
 fn a_stall_is_a_warning_and_fails_if_only_a_restart_ends_it() {
     let longer = ["--set", "phase.0.for=100s"];
-    assert_has(&test("stalls", &longer, 0), &["WARNING group orders: no ", "without a fault"]);
+    assert_has(
+        &test("stalls", &longer, 0),
+        &["WARNING no fault injected; group orders: no ", "without a fault"],
+    );
     let restart = ["--set", "fault=[{ at = '80s', crash = 'client(app-0)', for = '1s' }]"];
     let summary = test("dies", &[longer, restart].concat(), 1);
     assert_has(&summary, &["FAIL", "group orders was stuck from ", "until app-0 was stopped at 8"]);

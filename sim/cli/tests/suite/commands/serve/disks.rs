@@ -75,6 +75,21 @@ fn each_start_bumps_the_leader_epoch_and_ctrl_c_is_a_clean_shutdown() {
 }
 
 #[test]
+fn a_restart_after_a_metadata_snapshot_passes() {
+    let directory = directory(&[]);
+    let snapshots = ["--set", "controller.config.metadata.log.max.record.bytes.between.snapshots=1"];
+    let more = ["--data-dir", directory.path().to_str().expect("a plain path")];
+    let more = [&more[..], &snapshots, &SHORT_SESSIONS].concat();
+    for start in 1..=3 {
+        let served = Served::with(&more);
+        let orders = name("orders");
+        write(&mut served.leader(&orders), &orders, b"record");
+        let ended = served.stop();
+        assert_eq!(ended.code, Some(0), "start {start}: {ended:?}");
+    }
+}
+
+#[test]
 fn a_log_with_deleted_segments_is_recovered_after_a_restart() {
     let directory = directory(&[]);
     let mut more = vec!["--data-dir", directory.path().to_str().expect("a plain path")];

@@ -228,7 +228,10 @@ fn retries_with_new_timestamps_and_reported_sends_are_checked() {
         served.ctl(&["fault", &fault]);
         assert_ne!(produce_error(&mut leader, produce_at(1, value)), NO_ERROR);
     }
-    assert_verdict(&served, &["PASS no records duplicated or reordered (without /sent)"]);
+    assert_verdict(
+        &served,
+        &["PASS no records duplicated or reordered within each partition (without /sent)"],
+    );
     for value in ["a", "c", "b"] {
         assert_eq!(produce_error(&mut leader, produce_at(2, value)), NO_ERROR);
     }
@@ -289,7 +292,7 @@ fn an_unclean_election_of_an_admin_client_permits_the_loss_and_the_skip() {
 fn a_member_that_is_evicted_again_and_again_is_a_warning() {
     let served = Served::controlled(&["--set", "broker.config.group.initial.rebalance.delay.ms=0"]);
     let mut member = Member::join(&served);
-    for expected in ["PASS", "PASS", "WARNING group billing: evicted 3 times"] {
+    for expected in ["PASS", "PASS", "WARNING no fault injected; group billing: evicted 3 times"] {
         member.leave();
         member = Member::join_on(member.stream);
         assert_verdict(&served, &[expected]);

@@ -125,12 +125,17 @@ fn two_committed_transactions_for_one_input_are_a_duplicate() {
     successor.commit();
     assert_verdict(&served, &["PASS", "transactions of second: 1 committed, 0 aborted"]);
     zombie.commit();
-    assert_verdict(&served, &["HARM topic orders: 1 record repeated in the output", "no generation"]);
+    assert_verdict(
+        &served,
+        &["HARM no fault injected; topic orders: 1 record repeated in the output", "no generation"],
+    );
 }
 
 #[test]
 fn a_commit_must_not_pass_over_the_input_of_an_aborted_transaction() {
-    for (reads_again, verdict) in [(true, "PASS"), (false, "HARM topic invoices: 1 record uncommitted")] {
+    for (reads_again, verdict) in
+        [(true, "PASS"), (false, "HARM no fault injected; topic invoices: 1 record uncommitted")]
+    {
         let served = start();
         let mut relay = Relay::start(&served, "relay");
         relay.send("invoice at 10:00");
@@ -152,7 +157,10 @@ fn a_record_that_is_reported_as_sent_must_not_be_aborted() {
     relay.end(false);
     served.ctl(&["wait", "lso(invoices/0) == 2"]);
     served.ctl(&["sent", "relay", "invoices", "invoice"]);
-    assert_verdict(&served, &["HARM topic invoices: 1 record uncommitted", "reported them as sent"]);
+    assert_verdict(
+        &served,
+        &["HARM no fault injected; topic invoices: 1 record uncommitted", "reported them as sent"],
+    );
 }
 
 #[test]
