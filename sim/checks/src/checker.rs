@@ -366,6 +366,7 @@ impl Checker {
         let mut findings: Vec<_> = findings.into_iter().collect();
         crate::harm::settle::list_deletions_once(&mut findings, &self.model);
         let (ledger, losses) = self.model.ledger().totals(end, &self.model);
+        crate::harm::settle::remove_lost_from_aborted(&mut findings, &losses);
         CheckResults {
             findings,
             coverage: self.coverage.clone(),

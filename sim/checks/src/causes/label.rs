@@ -243,7 +243,7 @@ impl Labels {
     ///
     /// A label explains a part if its cause can produce the anomaly's kind, its scope covers that
     /// part, it had opened when the anomaly happened, and it had not closed before the anomaly's earlier
-    /// observation. The oldest label wins.
+    /// observation. The oldest label wins, but a weak `acks` setting explains only what no other cause does.
     pub fn explain(&self, anomaly: &ObservedAnomaly, now: u64) -> Explanation<'_> {
         let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
         let happened = anomaly.occurred_at.unwrap_or(now);
@@ -267,7 +267,9 @@ impl Labels {
                 candidates.extend(entry.map(|(_, harm)| ExplainedPart { label, harm: *harm, range }));
             }
         }
-        sort_by_key(&mut candidates, |candidate| candidate.label.opened);
+        sort_by_key(&mut candidates, |ExplainedPart { label, .. }| {
+            (matches!(label.cause, Cause::WeakAck(_)), label.opened)
+        });
         let mut explanation = Explanation { parts: Vec::new(), unexplained: vec![whole] };
         for candidate in candidates {
             explanation.subtract(&candidate);

@@ -89,13 +89,13 @@ fn label_acks_1(log: usize, event: u64, model: &Model, labels: &mut Labels) {
 impl Behaviour for Acks {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::WeakAck,
-        recorded_when: "A producer has `acks=0`. Or it has `acks=1`, and the leader of a partition has changed, restarted or lost records.",
+        recorded_when: "A producer has `acks=0`. Or it has `acks=1`, and the leader of a partition has changed, restarted or lost records. A committed record has another cause, because `acks=all` would lose it too.",
         source: "`acks`",
     }];
 
     const LIMITS: &[&str] = &[
-        "**`acks=1`.** If an unclean election loses records of such a producer, the loss has two causes, and only \
-        the older one is named. That can be `acks=1`, although `acks=all` alone does not prevent the loss.",
+        "**`acks=0`.** A lost record is known to have been committed only if a consumer has received it. Any other has \
+        the cause `weak-ack`, also if all replicas have lost their disks.",
     ];
 
     fn explains(&self) -> Explains {

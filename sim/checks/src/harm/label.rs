@@ -188,7 +188,7 @@ impl ExplainedAnomalies {
             |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
         let owner = anomaly.group.as_deref().filter(is_owner);
         let mut lost_parts = Vec::new();
-        if harm == Anomaly::Lost {
+        if harm == Anomaly::Lost || anomaly.kind == AnomalyKind::Uncommitted {
             let place = anomaly.log.zip(offsets.cloned());
             lost_parts.push(LostPart { place, ids: anomaly.ids_at(offsets), count: records });
         }

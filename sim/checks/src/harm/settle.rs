@@ -13,6 +13,8 @@ use crate::{Cause, Finding};
 
 /// The checks that count records lost by producers. With `acks=0` they know no offsets.
 const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
+/// The check that counts the records of aborted transactions.
+const ABORT_CHECK: &str = "transactions-commit";
 
 /// The lost records of each cluster, with its name. The first cluster has none.
 pub type ClusterLosses<'a> = Vec<(Option<&'a str>, Losses)>;
@@ -125,6 +127,22 @@ fn effect_if_found(harm: &Harm) -> EffectKind {
     match harm.cause.kind() {
         CauseKind::NotMirrored | CauseKind::MirrorGap => EffectKind::NotMirrored,
         _ => EffectKind::Missing,
+    }
+}
+
+/// Removes the records that are reported as lost from the aborted transactions that had them, so that they count once.
+pub(crate) fn remove_lost_from_aborted(findings: &mut [Finding], losses: &Losses) {
+    if !findings.iter().flat_map(|finding| &finding.harms).any(is_in_ledger) {
+        return;
+    }
+    let has_others = |harm: &mut Harm| {
+        let Some(topic) = harm.subject.topic().filter(|_| harm.check == ABORT_CHECK) else { return true };
+        let lost: u64 = harm.lost_parts.iter().map(|part| losses.count(topic, &part.ids)).sum();
+        harm.records -= lost;
+        lost == 0 || harm.records > 0
+    };
+    for finding in findings {
+        finding.harms.retain_mut(has_others);
     }
 }
 

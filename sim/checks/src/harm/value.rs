@@ -30,7 +30,7 @@ pub struct Harm {
     pub offsets: (Offset, Offset),
     /// Number of records concerned.
     pub records: u64,
-    /// For a loss, its records as the check has reported them; otherwise empty.
+    /// For a loss or an aborted transaction, its records as the check has reported them; otherwise empty.
     pub lost_parts: Vec<LostPart>,
     /// The event at which the check detected the anomaly.
     pub event: u64,

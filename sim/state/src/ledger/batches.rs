@@ -72,6 +72,11 @@ impl AckedBatch {
         (self.offsets.end - self.offsets.start) as u64
     }
 
+    /// Returns whether it was ever committed, so that it would also have been acknowledged with `acks=all`.
+    pub fn was_committed(&self, log: &LogModel) -> bool {
+        log.is_forked_at(self.offsets.end - 1) || self.is_in(&log.committed, log)
+    }
+
     /// Returns the first offset and the identities of each sequence of consecutive records.
     pub(super) fn runs(&self) -> impl Iterator<Item = (Offset, Range<i64>)> {
         let mut next = self.offsets.start;

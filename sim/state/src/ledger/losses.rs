@@ -37,6 +37,13 @@ impl Losses {
         found
     }
 
+    /// Returns how many of these records of a topic are lost and not claimed yet.
+    pub fn count(&self, topic: &str, records: &[Range<i64>]) -> u64 {
+        let Some(unclaimed) = self.unclaimed.get(topic) else { return 0 };
+        let lost = records.iter().flat_map(|ids| unclaimed.overlaps(ids.start, ids.end));
+        lost.map(|(from, to)| (to - from) as u64).sum()
+    }
+
     /// Claims those of these records of a topic that are lost, but at most `limit`. Returns their number.
     pub fn claim(&mut self, topic: &str, records: &[Range<i64>], limit: u64) -> u64 {
         let Some(unclaimed) = self.unclaimed.get_mut(topic) else { return 0 };

@@ -1,5 +1,6 @@
 //! Records that were acknowledged without an offset: with `acks=0`, or as duplicates. They are looked for by identity.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::collections::VecMap;
@@ -26,6 +27,27 @@ pub struct UnplacedRecords {
     pub acks: Acks,
     /// The event of the acknowledgement, and its time.
     pub acked: (u64, Instant),
+    /// The offset of the first record, if they are absent although a consumer has received them.
+    pub delivered_at: Option<Offset>,
+}
+
+impl UnplacedRecords {
+    /// Returns the records with these identities, split where their delivery begins or ends. `delivered` has the first
+    /// offset of each delivered sequence and the end of its identities, by its first identity.
+    fn split(&self, ids: Range<i64>, delivered: &BTreeMap<i64, (Offset, i64)>) -> Vec<UnplacedRecords> {
+        let mut parts = Vec::new();
+        let mut from = ids.start;
+        while from < ids.end {
+            let containing = delivered.range(..=from).next_back().filter(|(_, (_, end))| from < *end);
+            let (to, delivered_at) = match containing {
+                Some((first, (offset, end))) => (*end, Some(offset + (from - first))),
+                None => (delivered.range(from + 1..).next().map_or(ids.end, |(first, _)| *first), None),
+            };
+            parts.push(UnplacedRecords { ids: from..to.min(ids.end), delivered_at, ..self.clone() });
+            from = to;
+        }
+        parts
+    }
 }
 
 /// What it means that records were not found.
@@ -61,6 +83,7 @@ impl Unplaced {
                         ids,
                         acks: *acks,
                         acked,
+                        delivered_at: None,
                     });
                 }
             }
@@ -163,6 +186,8 @@ impl Ledger {
         found.extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids));
         let is_uncertain: Vec<_> =
             model.all_logs().map(|(index, log)| unplaced.has_removed_unidentified(index, log)).collect();
+        let delivered = unplaced.delivered.values().flatten();
+        let delivered = delivered.map(|(offset, ids)| (ids.start, (*offset, ids.end))).collect();
         for records in &unplaced.records {
             let log = records.log.or(model.log_of(&records.partition));
             // A producer drops the offset from the response of a topic that it knows to be deleted.
@@ -187,7 +212,8 @@ impl Ledger {
                 if absence == Absence::Lost {
                     self.enter(RecordOutcome::Lost, Some(from..to), records.acked.1);
                 }
-                self.absent.push((UnplacedRecords { ids: from..to, log, ..records.clone() }, absence));
+                let parts = records.split(from..to, &delivered).into_iter();
+                self.absent.extend(parts.map(|part| (UnplacedRecords { log, ..part }, absence)));
             }
         }
     }

@@ -123,9 +123,10 @@ impl Check for TransactionsCommit {
                 }
                 let problem =
                     TransactionViolation::Aborted { host: model.name(producer.host), records: commit.sent };
-                let mut scopes = vec![Subject::Records(None).over(records)];
+                let mut scopes = vec![Subject::Records(None).over(records.clone())];
                 scopes.extend(commit.location.map(|(log, at)| Subject::Transactions(log).at(at)));
                 let anomaly = ObservedAnomaly::new(AnomalyKind::Uncommitted, scopes, problem)
+                    .with_ids([records])
                     .with_record_count(commit.sent);
                 findings.anomaly(anomaly.in_topic(&producer.topic).since(0));
             }

@@ -3,6 +3,8 @@
 //! - `acked-writes-durable` (H-1, P-13): records acknowledged with `acks=all` are not lost.
 //! - `acked-when-committed` (REP-10): a write with `acks=all` is acknowledged only after it is committed.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::time::Instant;
@@ -96,7 +98,10 @@ fn report(departures: &[Departure], event: &TraceEvent, model: &Model, findings:
         let (acks_all, weak): (Vec<_>, Vec<_>) =
             departure.batches.iter().cloned().partition(|batch| batch.is_acks_all);
         // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
-        let weak = weak.chunk_by(|batch, next| batch.first().load() == next.first().load());
+        let was_committed = |batch: &AckedBatch| batch.was_committed(model.log(departure.log));
+        let weak = weak.chunk_by(|batch, next| {
+            batch.first().load() == next.first().load() && was_committed(batch) == was_committed(next)
+        });
         let is_alone = |batch: &AckedBatch| {
             !is_forked(batch)
                 && model
@@ -122,7 +127,7 @@ fn report(departures: &[Departure], event: &TraceEvent, model: &Model, findings:
 pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Findings) {
     let mut evidence = VecMap::new();
     for (records, absence) in model.ledger().absent.iter().filter(|(records, _)| selects(records.acks)) {
-        let UnplacedRecords { partition, log, ids, acks, acked: (event, at) } = records.clone();
+        let UnplacedRecords { partition, log, ids, acks, acked: (event, at), delivered_at } = records.clone();
         let count = (ids.end - ids.start) as u64;
         match absence {
             Absence::Unsettled => findings.skip(count, "the run ended before the partition had settled"),
@@ -136,18 +141,24 @@ pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Fi
                     ContributingEvent::at(event, at, format!("records for {partition} are {how}"))
                 });
                 let problem = AckViolation::Absent { partition, count, acks, at };
-                let anomaly = ObservedAnomaly::new(
-                    AnomalyKind::Lost,
-                    [Subject::Records(None).over(ids.clone())],
-                    problem,
-                )
-                .with_ids([ids]);
+                let mut scopes = vec![Subject::Records(None).over(ids.clone())];
+                if let Some((log, offset)) = log.zip(delivered_at) {
+                    scopes.extend(committed_scopes(log, offset..offset + (ids.end - ids.start), model));
+                }
+                let anomaly = ObservedAnomaly::new(AnomalyKind::Lost, scopes, problem).with_ids([ids]);
                 findings.anomaly(
                     anomaly.in_log(log).since(event).with_record_count(count).with_evidence([first.clone()]),
                 );
             }
         }
     }
+}
+
+/// Returns the scopes in which the loss of these committed offsets has a cause that `acks=all` does not prevent.
+fn committed_scopes(log: usize, offsets: Range<Offset>, model: &Model) -> impl Iterator<Item = Scope> {
+    let damaged = model.log(log).replicas.iter().filter(|(_, replica)| replica.lost.is_some());
+    let replicas = damaged.map(move |(host, _)| Subject::Replica(log, *host));
+    replicas.chain([Subject::Branch(log)]).map(move |subject| subject.over(offsets.clone()))
 }
 
 /// Reports the acknowledged records that are on no disk, after the checks have stopped at an event. `diverged` is the
@@ -237,6 +248,9 @@ fn missing(
     scopes.push(records_of(None));
     if !is_acks_all {
         scopes.push(records_of(Some(partition.clone())));
+        if lost[0].was_committed(model.log(log)) {
+            scopes.extend(committed_scopes(log, from..to, model));
+        }
     }
     let evidence = if is_acks_all {
         ContributingEvent::at(acked, at, format!("offsets {offsets:?} of {partition} are acknowledged"))
