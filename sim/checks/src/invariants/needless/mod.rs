@@ -12,7 +12,9 @@ mod replicas;
 pub use members::MembersKept;
 pub use replicas::IsrStable;
 
+use broker::SHUTTING_DOWN;
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{CheckerConfig, Model};
 
@@ -23,19 +25,22 @@ pub fn has_reliable_hosts(config: &CheckerConfig) -> bool {
     config.has_reliable_network() && !config.has_external_clients
 }
 
-/// When a fault last began or ended, or a host last stopped, started again or was paused.
+/// When a fault last began or ended, or a host last began to shut down, stopped, started again or was paused.
 #[derive(Debug, Default)]
 struct LastFault(Option<Instant>);
 
 impl LastFault {
-    const INTEREST: Interest = Interest::FAULT.and(Interest::HOST_STATE);
+    const INTEREST: Interest = Interest::FAULT.and(Interest::HOST_STATE).and(Interest::OTHER_NODE);
 
     fn observe(&mut self, event: &TraceEvent) {
         match &event.data {
             EventData::World(
                 WorldEvent::Started { incarnation: 0 } | WorldEvent::Stopped { kind: StopKind::End },
             ) => {}
-            EventData::World(_) => self.0 = Some(event.at),
+            // Only the first step of a rolling restart is the event of a fault.
+            EventData::World(_) | EventData::Node(Observation::BrokerState { state: SHUTTING_DOWN }) => {
+                self.0 = Some(event.at)
+            }
             _ => {}
         }
     }
