@@ -16,7 +16,7 @@ pub(crate) struct ExpressionError {
 }
 
 /// A reference from an expression to something declared elsewhere in the file.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reference {
     Partition(PartitionRef),
     Topic(String),

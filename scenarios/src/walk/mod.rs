@@ -95,6 +95,8 @@ pub(crate) struct Walk<'a> {
     text: &'a str,
     language: &'a Language,
     pub findings: Vec<Diagnostic>,
+    /// The code and the first span of each finding.
+    reported: std::collections::BTreeSet<(&'static str, Option<Span>)>,
     /// The configs that have no effect in the simulation, each as `section: name`.
     pub unmodelled_configs: BTreeSet<String>,
     references: Vec<(Reference, Span)>,
@@ -111,6 +113,7 @@ impl<'a> Walk<'a> {
             text,
             language,
             findings: Vec::new(),
+            reported: Default::default(),
             unmodelled_configs: BTreeSet::new(),
             references: Vec::new(),
             configs: Vec::new(),
@@ -121,7 +124,9 @@ impl<'a> Walk<'a> {
 
     fn report(&mut self, finding: Diagnostic) {
         // Several clusters read the same tables.
-        if !self.findings.contains(&finding) {
+        let is_new_place =
+            self.reported.insert((finding.code, finding.labels.first().map(|(span, _)| *span)));
+        if is_new_place || !self.findings.contains(&finding) {
             self.findings.push(finding);
         }
     }

@@ -1,6 +1,6 @@
 //! Checks of cross-references within a file: unique ids, topics, partitions, brokers, faults and bindings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;
@@ -149,10 +149,11 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let clients = client_names(scenario);
     let has_applications = !scenario.applications.is_empty();
     let share_groups: Vec<&str> = scenario.share_groups.iter().map(|group| group.id.as_str()).collect();
-    let mut seen = Vec::new();
+    let declared: BTreeSet<&str> = topics.iter().copied().collect();
+    let mut seen = BTreeSet::new();
     for (reference, span) in std::mem::take(&mut walk.references) {
         // A parameter or a random range can record the same reference twice.
-        if seen.contains(&(reference.clone(), span)) {
+        if !seen.insert((span, reference.clone())) {
             continue;
         }
         match &reference {
@@ -183,7 +184,7 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             Reference::Partition(partition)
                 if has_applications
                     && [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&&*partition.topic) => {}
-            Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
+            Reference::Topic(topic) if !declared.contains(topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
             // Partitions of the internal topics can be referenced too.
@@ -273,7 +274,6 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             }
             _ => {}
         }
-        seen.push((reference, span));
     }
 }
 
@@ -372,7 +372,7 @@ fn check_client_id(walk: &mut Walk<'_>, scenario: &Scenario, id: &str, span: Spa
         |table: &str, n: u32| client_id(given.get(table).map(|id| id.as_str()), &format!("{table}-{n}"));
     let clients = client_names(scenario);
     if !clients.iter().any(|(table, count)| (0..*count).any(|n| id_of(table, n) == id)) {
-        let known: std::collections::BTreeSet<_> = clients.iter().map(|(table, _)| id_of(table, 0)).collect();
+        let known: BTreeSet<_> = clients.iter().map(|(table, _)| id_of(table, 0)).collect();
         let known: Vec<_> = known.iter().map(String::as_str).collect();
         walk.unknown_word("scn::unknown_client", "client.id", id, &known, span);
     }
