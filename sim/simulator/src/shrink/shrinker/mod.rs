@@ -1,6 +1,6 @@
 //! Shrinks a scenario to the minimum that still reproduces a symptom.
 //!
-//! Sampled values are pinned first, so that random faults become scripted ones. Each pass then proposes
+//! The run is first cut after its symptom. Sampled values are then pinned, so that random faults become scripted ones. Each pass proposes
 //! edits, and an edit is kept if the run still shows the symptom. Many edits are tried at once, then bisected
 //! (Zeller and Hildebrandt 2002, delta debugging). Shrinking ends when no pass changes anything.
 //!
@@ -52,8 +52,10 @@ pub struct Shrinker {
     others: VecMap<&'static str, Case>,
     /// The checks that the scenario violated before shrinking.
     known: VecSet<&'static str>,
-    /// The digests of the plans that have been run.
-    tried: VecSet<String>,
+    /// Whether each plan that has been run shows the symptom, by its digest.
+    tried: VecMap<String, bool>,
+    /// The last run on each other seed, with the digest of its plan. Shrinking may continue on that seed.
+    of_other_seeds: VecMap<Seed, (String, RunOutcome)>,
     /// Whether the original also reproduces on the next seed. Shrinking preserves this, so that a reliable
     /// failure does not become a race.
     is_reliable: bool,
@@ -76,7 +78,8 @@ impl Shrinker {
             seeds: Vec::new(),
             others: VecMap::new(),
             known: violated.map(|finding| finding.check).collect(),
-            tried: VecSet::new(),
+            tried: [(digest(&plan), true)].into(),
+            of_other_seeds: VecMap::new(),
             is_reliable: false,
             is_stopped: false,
         }
@@ -181,21 +184,29 @@ impl Shrinker {
     }
 
     fn reproduces_on(&mut self, draft: &Draft, seed: Seed, watcher: Watcher<'_>) -> bool {
-        let outcome = read(draft, seed).and_then(|(_, plan)| self.run(&plan, watcher));
-        outcome.is_some_and(|outcome| self.symptom_in(&outcome).is_some())
+        let Some((_, plan)) = read(draft, seed) else { return false };
+        let digest = digest(&plan);
+        if !self.tried.contains_key(&digest)
+            && let Some(outcome) = self.run(&plan, watcher)
+        {
+            self.of_other_seeds.insert(seed, (digest.clone(), outcome));
+        }
+        self.tried.get(&digest) == Some(&true)
     }
 
     /// Runs a draft, unless its plan has been tried before. Returns `None` if it does not reproduce the
     /// symptom.
     fn case(&mut self, draft: Draft, seed: Seed, watcher: Watcher<'_>) -> Option<Case> {
         let (parsed, plan) = read(&draft, seed)?;
-        if digest(&plan) == digest(self.best.plan()) {
+        let own = digest(&plan);
+        if own == digest(self.best.plan()) {
             return Some(Case { draft, parsed, ..self.best.clone() });
         }
-        if !self.tried.insert(digest(&plan)) {
-            return None;
-        }
-        let outcome = self.run(&plan, watcher)?;
+        let outcome = match self.of_other_seeds.get(&seed) {
+            Some((known, _)) if *known == own => self.of_other_seeds.remove(&seed)?.1,
+            _ if self.tried.contains_key(&own) => return None,
+            _ => self.run(&plan, watcher)?,
+        };
         if let Some(symptom) = self.symptom_in(&outcome) {
             return Some(Case { draft, parsed, outcome, symptom });
         }
@@ -213,7 +224,9 @@ impl Shrinker {
         if self.is_stopped {
             return None;
         }
-        Some(run(plan))
+        let outcome = run(plan);
+        self.tried.insert(digest(plan), self.symptom_in(&outcome).is_some());
+        Some(outcome)
     }
 
     /// Returns the symptom if this run reproduces it with a matching verdict. An explained loss must not be

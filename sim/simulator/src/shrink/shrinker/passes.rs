@@ -25,6 +25,7 @@ pub(super) enum Pass {
 
 /// The passes in order: those that shrink most come first, and those that only improve readability last.
 pub(super) const PASSES: &[Pass] = &[
+    Pass::First(end_sooner),
     Pass::First(pin::chaos),
     Pass::First(end_sooner),
     Pass::Most(pin::values),
