@@ -18,6 +18,8 @@ pub struct FetchSessionCache {
     readers: VecMap<PartitionKey, Vec<SessionId>>,
     cached: usize,
     last_id: SessionId,
+    /// The time of its creation. No session is older.
+    created_at: Instant,
 }
 
 impl FetchSessionCache {
@@ -28,7 +30,11 @@ impl FetchSessionCache {
     pub fn new(now: Instant) -> Self {
         // Odd multipliers spread neighbouring times over all numbers.
         let mixed = now.0.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        FetchSessionCache { last_id: i32::try_from(mixed >> 34).unwrap_or(0), ..FetchSessionCache::default() }
+        FetchSessionCache {
+            last_id: i32::try_from(mixed >> 34).unwrap_or(0),
+            created_at: now,
+            ..FetchSessionCache::default()
+        }
     }
 
     /// Creates a session that is not cached yet. The caller must hand it back with [`FetchSessionCache::put`]
@@ -135,6 +141,10 @@ impl FetchSessionCache {
     ) -> Result<Option<SessionId>, CacheFull> {
         if self.cached < slots {
             return Ok(None);
+        }
+        // A consumer without a session asks at every fetch, so avoid the search while all sessions are protected.
+        if !newcomer.reader.is_follower() && now.saturating_since(self.created_at) <= EVICTION_TIMEOUT {
+            return Err(CacheFull);
         }
         let cached = || self.sessions.values().map(Box::as_ref).filter(|session| session.is_cached);
         let stalest = cached().min_by_key(|session| (session.used_at, session.id)).ok_or(CacheFull)?;

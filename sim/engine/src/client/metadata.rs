@@ -405,9 +405,13 @@ impl Metadata {
             before.append(&mut seen.topic.partitions);
             let reported = topic.partitions.iter();
             let reported = reported.map(|reported| {
-                (reported.partition_index, self.newer(before.remove(&reported.partition_index), reported))
+                (
+                    reported.partition_index,
+                    self.newer(before.get(&reported.partition_index).copied(), reported),
+                )
             });
             seen.topic.partitions = reported.collect();
+            before.retain(|number, _| !seen.topic.partitions.contains_key(number));
             seen.omitted = before;
             seen.is_listed = true;
             self.needs_update |= seen.topic.partitions.values().any(|partition| partition.leader.is_none());

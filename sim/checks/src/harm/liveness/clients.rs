@@ -61,12 +61,15 @@ impl Check for GroupsConverge {
             if !group.members.iter().any(|member| model.is_running(*member)) {
                 continue;
             }
+            let assignments = group.members.iter().filter_map(|member| self.assignments.get(member));
+            let mut assigned: Vec<&TopicPartition> = assignments.flatten().collect();
+            broker::collections::sort(&mut assigned);
             for (index, log) in
                 partitions(model).filter(|(_, log)| group.subscribes_to(&log.id.partition.topic))
             {
                 let partition = &log.id.partition;
-                let assignments = group.members.iter().filter_map(|member| self.assignments.get(member));
-                let owners = assignments.filter(|assigned| assigned.contains(partition)).count();
+                let first = assigned.partition_point(|other| *other < partition);
+                let owners = assigned[first..].iter().take_while(|other| **other == partition).count();
                 if owners != 1 && end.unsettled.is_empty() {
                     findings.not_checked = Some("the run ended while a group was still rebalancing");
                     continue;
