@@ -71,7 +71,8 @@ impl Deletions {
         let is_targeted = *partition.topic == *log.id.partition.topic
             && [PartitionIndex::All, PartitionIndex::One(log.id.partition.partition as u32)]
                 .contains(&partition.partition);
-        let committed = match request.end {
+        // A broker may execute an abandoned attempt after the response to a later one.
+        let committed = match request.end.filter(|_| !request.has_abandoned_attempt) {
             Some(response) => *self.high_watermarks.get(&response)?.get(&index)?,
             None => log.max_high_watermark,
         };
