@@ -32,7 +32,7 @@ pub struct IdleTimers {
     /// The connections on which heartbeats or fetches would have been sent during the skipped time.
     pub connections: Vec<ConnectionId>,
     /// If set, is lowered to the time of the next [change](IdleTimers::change).
-    pub next_change: Option<Instant>,
+    next_change: Option<Instant>,
 }
 
 impl IdleTimers {
@@ -51,6 +51,13 @@ impl IdleTimers {
     /// Creates the pass that resumes them as if no time had passed from `now` until `at`.
     pub fn resume(now: Instant, at: Instant) -> IdleTimers {
         IdleTimers { resume_at: Some(at), ..IdleTimers::suspend(now) }
+    }
+
+    /// Makes a pass that moves no timer, and returns the first [change](IdleTimers::change) before a time.
+    pub fn next_change(now: Instant, before: Instant, list: impl FnOnce(&mut IdleTimers)) -> Option<Instant> {
+        let mut idle = IdleTimers { next_change: Some(before), ..IdleTimers::resume(now, now) };
+        list(&mut idle);
+        idle.next_change.filter(|at| *at < before)
     }
 
     /// Lists a heartbeat or a timeout, or the time from which one counts. It moves by the skipped time.

@@ -166,6 +166,9 @@ pub enum Effect {
     Close { connection: ConnectionId },
     /// Send one whole frame (length prefix included).
     Send { connection: ConnectionId, frame: Bytes },
+    /// Tell a simulation that the Fetch request in flight must return on time, because the next one will differ. Nothing
+    /// is sent. See [`Node::let_fetches_sleep`](crate::Node::let_fetches_sleep).
+    AwaitFetch { connection: ConnectionId },
     /// Emit an event for checkers and traces. It never influences the run.
     Observe(Observation),
     /// Terminate the process, reporting `reason` to the operator.

@@ -137,6 +137,8 @@ pub enum Outgoing {
     CallController(ControllerCall),
     /// Close a caller's connection to another node. Its calls in flight get no result.
     CloseChannel { caller: Caller, to: NodeId },
+    /// Perform [`Effect::AwaitFetch`] on the replica fetcher's connection to a leader.
+    AwaitFetch { leader: NodeId },
     /// Request the creation of the share group state topic, or of a dead-letter topic.
     CreateShareTopic { name: std::sync::Arc<str> },
     /// Request the creation of the remote log metadata topic.

@@ -205,7 +205,7 @@ impl BrokerRole {
         out: &mut Outbox,
     ) {
         self.with_shares(now, disk, out, |shares, context| shares.connection_closed(connection, context));
-        self.replica.connection_closed(connection);
+        self.replica.connection_closed(connection, now);
         self.producer_ids.connection_closed(connection);
         self.verifications.connection_closed(connection);
         self.forwarder.connection_closed(connection);

@@ -261,6 +261,13 @@ impl Channels {
         self.close((caller, to), CallError::Disconnected, out);
     }
 
+    /// Performs [`Effect::AwaitFetch`] on the replica fetcher's connection to a leader.
+    pub fn await_fetch(&self, leader: NodeId, out: &mut Effects) {
+        if let Some(channel) = self.channels.get(&(Caller::Fetcher, leader)) {
+            out.push(Effect::AwaitFetch { connection: channel.connection });
+        }
+    }
+
     /// Returns when the first call or attempt to connect times out.
     pub fn next_deadline(&self) -> Option<Instant> {
         earliest(self.deadlines.next_deadline(), self.setup_deadlines.next_deadline())

@@ -200,6 +200,26 @@ impl Node {
         }
     }
 
+    /// Lets a simulation keep a Fetch request that has nothing to return for several periods of its `max_wait_ms`, up
+    /// to `longest` in all. Zero, the default, ends that, also for the requests that are waiting.
+    pub fn let_fetches_sleep(&mut self, longest: Duration, now: Instant) {
+        if let Some(broker) = &mut self.broker {
+            broker.replica.let_fetches_sleep(longest, now);
+        }
+    }
+
+    /// Makes the Fetch request that waits on an incoming connection, or else the next one, return on time.
+    pub fn wake_fetch(&mut self, connection: ConnectionId, now: Instant) {
+        if let Some(broker) = &mut self.broker {
+            broker.replica.wake_fetch(connection, now);
+        }
+    }
+
+    /// Returns when this node next moves leaders by itself, if that is before a time.
+    pub fn next_change(&mut self, now: Instant, before: Instant) -> Option<Instant> {
+        IdleTimers::next_change(now, before, |idle| self.control.idle_timers(idle))
+    }
+
     /// Lists the timers that only run in steady state. See [`IdleTimers`].
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.is_booting);
@@ -239,6 +259,10 @@ impl Node {
         out: &mut Effects,
     ) {
         let next = self.server.received(connection, frame, out);
+        if matches!(next, NextRequest::Nothing) {
+            // The request is queued, possibly behind a fetch.
+            self.wake_fetch(connection, now);
+        }
         self.dispatch_next(next, now, disk);
     }
 
@@ -395,6 +419,7 @@ impl Node {
                 self.poll_controller_channels(now, disk);
             }
             Outgoing::CloseChannel { caller, to } => self.channels.abandon(caller, to, out),
+            Outgoing::AwaitFetch { leader } => self.channels.await_fetch(leader, out),
             Outgoing::CreateShareTopic { name } => {
                 if let Some(broker) = &mut self.broker {
                     broker.topics.create_for_share_groups(&name, &self.config.broker, &mut self.outbox);

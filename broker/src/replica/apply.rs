@@ -118,7 +118,7 @@ impl Reconciler<'_> {
         }
         // Re-evaluate followers that left the ISR without a leader epoch bump, because they may be able to
         // rejoin.
-        self.reads.touch(self.partitions, &key);
+        self.reads.touch(self.partitions, &key, scope.now);
         Ok(())
     }
 

@@ -444,9 +444,9 @@ impl ReplicaManager {
     }
 
     /// Drops the delayed requests of a closed connection.
-    pub fn connection_closed(&mut self, connection: ConnectionId) {
+    pub fn connection_closed(&mut self, connection: ConnectionId, now: Instant) {
         self.produces.connection_closed(connection);
-        self.reads.connection_closed(&mut self.partitions, connection);
+        self.reads.connection_closed(&mut self.partitions, connection, now);
         self.deletes.connection_closed(connection);
     }
 
@@ -522,7 +522,7 @@ impl ReplicaManager {
         // The flush required by `flush.messages` has completed: a leader may advance the high watermark and a
         // follower may fetch again.
         self.produces.flushed(&key, self.partitions[&key].log.recovery_point(), scope.out);
-        self.fetchers.mark_changed(&self.partitions, &key);
+        self.fetchers.mark_changed(&self.partitions, &key, scope.out);
         if self.partitions.advance_high_watermark(&key, scope) {
             self.process_events(scope);
         }
@@ -602,7 +602,7 @@ impl ReplicaManager {
                     if !self.partitions.rules().defects.has(Defect::NoHighWatermarkAfterShrink) {
                         self.partitions.advance_high_watermark(&key, scope);
                     }
-                    self.reads.touch(&mut self.partitions, &key);
+                    self.reads.touch(&mut self.partitions, &key, scope.now);
                 }
             }
         }
@@ -633,8 +633,8 @@ impl ReplicaManager {
                 }
                 PartitionEvent::LogStart => {
                     self.deletes.try_complete(&self.partitions, &key, scope.image, scope.out);
-                    self.reads.touch(&mut self.partitions, &key);
-                    self.fetchers.mark_changed(&self.partitions, &key);
+                    self.reads.touch(&mut self.partitions, &key, scope.now);
+                    self.fetchers.mark_changed(&self.partitions, &key, scope.out);
                 }
                 PartitionEvent::Changed => {
                     self.deletes.try_complete(&self.partitions, &key, scope.image, scope.out);

@@ -35,6 +35,7 @@
 //! | `verification.rs`, `markers.rs` | transaction verification and markers (KIP-890, KIP-98) |
 //! | `Reads` (`reads.rs`), [`session`] | delayed fetches; incremental fetch sessions (KIP-227) |
 //! | `fetch.rs`, `read.rs` | a read pass over a fetch's partitions; reading one partition |
+//! | `sleep.rs` | idle fetches that a simulation keeps for several periods |
 //! | `throttle.rs` | replication throttles (KIP-73) |
 //! | `replica_selector.rs` | preferred read replica (KIP-392) |
 //! | `leader_hint.rs` | leader hints in error responses (KIP-951) |
@@ -79,6 +80,7 @@ mod reads;
 mod remote;
 mod replica_selector;
 pub mod session;
+mod sleep;
 mod throttle;
 mod verification;
 mod writeback;

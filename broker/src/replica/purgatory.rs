@@ -57,6 +57,19 @@ impl<T> Purgatory<T> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
+    /// Lets `change` move the deadline of a waiting request, and returns the new one.
+    pub fn reschedule(
+        &mut self,
+        id: OperationId,
+        change: impl FnOnce(Instant) -> Instant,
+    ) -> Option<Instant> {
+        let (_, deadline) = self.waiting.get_mut(&id)?;
+        self.deadlines.remove(&(*deadline, id));
+        *deadline = change(*deadline);
+        self.deadlines.insert((*deadline, id));
+        Some(*deadline)
+    }
+
     /// Lets `change` move the deadline of each waiting request.
     pub fn reschedule_each(&mut self, mut change: impl FnMut(&T, &mut Instant)) {
         self.deadlines.clear();

@@ -21,6 +21,7 @@ use crate::replica::remote::RemoteReads;
 use crate::replica::session::{
     FetchSession, FetchSessionCache, NO_SESSION, SessionId, is_reported_epoch, next_epoch,
 };
+use crate::replica::sleep::{SleepRules, end_of_period};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::tiered::TieredChange;
@@ -35,6 +36,7 @@ pub(super) struct FetchManager {
     sessions: FetchSessionCache,
     /// The delayed fetches. Each is referenced by its session.
     delayed: Purgatory<FetchJob>,
+    sleep: SleepRules,
     consumer_quota: ClientQuotaManager,
 }
 
@@ -44,6 +46,7 @@ impl FetchManager {
         FetchManager {
             sessions: FetchSessionCache::new(now),
             delayed: Purgatory::default(),
+            sleep: SleepRules::default(),
             consumer_quota: ClientQuotaManager::new(QuotaKey::ConsumerByteRate, config),
         }
     }
@@ -62,6 +65,7 @@ impl FetchManager {
         mut request: FetchRequest,
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
+        let is_awaited = self.sleep.awaited.remove(&to.connection);
         let unknown_topics = resolve_topic_ids(&mut request, to.api_version, scope.image);
         let reader = reader_of(&request, to.api_version);
         let mut job = FetchJob::new(to, reader, &request, partitions.config());
@@ -90,7 +94,10 @@ impl FetchManager {
         } else if pass.is_enough_for(&job) || max_wait.is_zero() || session.is_empty() {
             self.complete_fetch(partitions, job, session, pass, scope);
         } else {
-            session.waiting = Some(self.delayed.park(job, scope.now + max_wait));
+            let is_idle = session.is_cached && !session.any_dirty(|_| true) && job.quota_client.is_none();
+            let sleep = self.sleep.length(max_wait).filter(|_| is_idle && !is_awaited);
+            session.sleep_period = sleep.map(|_| max_wait);
+            session.waiting = Some(self.delayed.park(job, scope.now + sleep.unwrap_or(max_wait)));
             self.sessions.put(session);
         }
         Ok(())
@@ -98,8 +105,34 @@ impl FetchManager {
 
     /// Marks a partition as dirty in all its sessions without completing delayed fetches, so that their next
     /// read includes it.
-    pub fn touch(&mut self, partitions: &mut Partitions, key: &PartitionKey) {
-        self.wake_readers(partitions, key, None);
+    pub fn touch(&mut self, partitions: &mut Partitions, key: &PartitionKey, now: Instant) {
+        self.wake_readers(partitions, key, None, now);
+    }
+
+    /// Sets the longest wait of a [sleeping](super::sleep) fetch. Zero wakes all.
+    pub fn let_sleep(&mut self, longest: Duration, now: Instant) {
+        if std::mem::replace(&mut self.sleep.longest, longest) > longest {
+            for id in self.delayed.find(|_| true) {
+                self.end_sleep_of(id, now);
+            }
+        }
+    }
+
+    /// Makes the fetch that waits on a connection, or else the next one, return on time.
+    pub fn wake_fetch(&mut self, connection: ConnectionId, now: Instant) {
+        if self.sleep.awaited.contains(&connection) {
+            return;
+        }
+        match self.delayed.find(|job| job.to.connection == connection).first() {
+            Some(id) => self.end_sleep_of(*id, now),
+            None => _ = self.sleep.awaited.insert(connection),
+        }
+    }
+
+    fn end_sleep_of(&mut self, id: OperationId, now: Instant) {
+        if let Some(session) = self.delayed.get(id).and_then(|job| self.sessions.get_mut(job.session)) {
+            end_sleep(session, &mut self.delayed, now);
+        }
     }
 
     /// Completes the delayed fetches that wait on `watch` for this partition and now have enough data.
@@ -110,7 +143,7 @@ impl FetchManager {
         watch: WatchedOffset,
         scope: &mut Scope<'_>,
     ) {
-        for id in self.wake_readers(partitions, key, Some(watch)) {
+        for id in self.wake_readers(partitions, key, Some(watch), scope.now) {
             if self.has_more(partitions, id, key) {
                 self.complete_if(partitions, id, ReadPass::is_enough_for, scope);
             }
@@ -124,7 +157,7 @@ impl FetchManager {
         key: &PartitionKey,
         scope: &mut Scope<'_>,
     ) {
-        for id in self.wake_readers(partitions, key, None) {
+        for id in self.wake_readers(partitions, key, None, scope.now) {
             self.complete_if(partitions, id, |_, _| true, scope);
         }
     }
@@ -148,6 +181,7 @@ impl FetchManager {
     /// Completes the expired fetches with whatever data is available.
     pub fn expire(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         for id in self.delayed.due(scope.now) {
+            self.end_sleep_of(id, scope.now);
             self.emit_failed_reads(partitions, id, scope.out);
             self.complete_if(partitions, id, |_, _| true, scope);
         }
@@ -184,8 +218,10 @@ impl FetchManager {
     }
 
     /// Drops the delayed fetches of a closed connection. Their cached sessions remain.
-    pub fn connection_closed(&mut self, partitions: &mut Partitions, connection: ConnectionId) {
+    pub fn connection_closed(&mut self, partitions: &mut Partitions, connection: ConnectionId, now: Instant) {
+        self.sleep.awaited.remove(&connection);
         for id in self.delayed.find(|job| job.to.connection == connection) {
+            self.end_sleep_of(id, now);
             let session = self.take_delayed(partitions, id).and_then(|job| self.sessions.take(job.session));
             let Some(mut session) = session else { continue };
             session.waiting = None;
@@ -200,10 +236,12 @@ impl FetchManager {
         partitions: &mut Partitions,
         key: &PartitionKey,
         watch: Option<WatchedOffset>,
+        now: Instant,
     ) -> Vec<OperationId> {
         let mut waiting = Vec::new();
         for id in self.sessions.readers(key).to_vec() {
             let Some(session) = self.sessions.get_mut(id) else { continue };
+            end_sleep(session, &mut self.delayed, now);
             mark_dirty(partitions, session, key);
             let is_awaited = watch.is_none_or(|watch| watch == session.reader.watch());
             if is_awaited {
@@ -369,6 +407,7 @@ impl FetchManager {
     /// Differs from Kafka: a delayed fetch that a later one of its session supersedes fails immediately
     /// instead of at its timeout.
     fn drop_waiting(&mut self, partitions: &mut Partitions, session: &mut FetchSession, out: &mut Outbox) {
+        session.sleep_period = None;
         let job = session.waiting.take().and_then(|id| self.take_delayed(partitions, id));
         if let Some(job) = job {
             let error = ErrorCode::InvalidFetchSessionEpoch.code();
@@ -417,6 +456,15 @@ impl FetchManager {
         } else {
             self.sessions.end(session);
         }
+    }
+}
+
+/// Makes a session's sleeping fetch return at the end of its current period, and count as sent at the start of that.
+fn end_sleep(session: &mut FetchSession, delayed: &mut Purgatory<FetchJob>, now: Instant) {
+    if let Some((period, id)) = session.sleep_period.take().zip(session.waiting)
+        && let Some(end) = delayed.reschedule(id, |deadline| end_of_period(deadline, period, now))
+    {
+        session.used_at = end.saturating_sub(period);
     }
 }
 

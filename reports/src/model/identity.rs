@@ -126,7 +126,7 @@ pub struct TimeSpan {
     /// How much of that time was skipped as steady state, in which only heartbeats and empty fetches occur.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub skipped_us: u64,
-    /// For how much of that time the records of steady load travelled in large batches. It overlaps
+    /// For how much of that time the records of any topic travelled in large batches. It overlaps
     /// `skipped_us`. Latency and lag come from the other periods.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub batched_us: u64,

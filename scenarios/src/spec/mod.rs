@@ -228,7 +228,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "skip_steady_state",
             Kind::Bool,
             "true",
-            "Whether heartbeats and empty fetches are skipped in long quiet periods, and the records of steady load are batched.",
+            "Whether the records of calm topics are batched, idle fetches sleep, and heartbeats are skipped in long quiet periods.",
         ),
         optional(
             "timing",

@@ -40,7 +40,7 @@ impl Journal {
             Effect::Send { frame, .. } => Some(Output::Send(frame.clone())),
             Effect::Close { .. } => Some(Output::Close),
             Effect::Halt { reason } => Some(Output::Exit(reason.to_string())),
-            Effect::Observe(_) => None,
+            Effect::Observe(_) | Effect::AwaitFetch { .. } => None,
         });
         let all = effects.chain(outputs.history.iter().cloned().map(Output::Event));
         lock(&self.0).extend(all.map(|output| Entry { at, instance: instance.to_owned(), output }));

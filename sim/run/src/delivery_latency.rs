@@ -1,8 +1,10 @@
 //! Measures end-to-end latency: the time from a record's send until a group or consumer first receives it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::ids::LogId;
 use broker::time::Instant;
 use plan::history::{HistoryEvent, ShareMemberEvent, Value};
 use plan::{HostId, Plan};
@@ -31,8 +33,14 @@ fn is_sampled(value: Value, halvings: u32) -> bool {
 }
 
 impl DeliveryLatency {
-    /// Processes an event of a client. `is_batched`: records are batched under steady load.
-    pub fn observe(&mut self, host: HostId, at: Instant, event: &HistoryEvent, is_batched: bool) {
+    /// Processes an event of a client. `batched_until` has the time of each topic's last batch under steady load.
+    pub fn observe(
+        &mut self,
+        host: HostId,
+        at: Instant,
+        event: &HistoryEvent,
+        batched_until: &VecMap<Arc<str>, Instant>,
+    ) {
         match event {
             HistoryEvent::Sent { values, .. } => {
                 for value in values.iter() {
@@ -41,11 +49,14 @@ impl DeliveryLatency {
                     }
                 }
             }
-            HistoryEvent::Polled { records, .. }
-            | HistoryEvent::Share(ShareMemberEvent::Polled { records, .. }) => {
+            HistoryEvent::Polled { partition, records, .. }
+            | HistoryEvent::Share(ShareMemberEvent::Polled {
+                log: LogId { partition, .. }, records, ..
+            }) => {
                 let sampled = records.iter().filter(|(_, value)| is_sampled(*value, self.halvings));
                 for (value, sent) in sampled.filter_map(|(_, value)| self.sent.get_key_value(value)) {
-                    if let Some(us) = self.usual.entry(host).or_default().correct(at.0 - sent.0, is_batched) {
+                    let is_batched = batched_until.get(&partition.topic).is_some_and(|until| sent <= until);
+                    if let Some(us) = self.usual.entry(host).or_default().correct(*sent, at, is_batched) {
                         self.received.entry(host).or_default().entry(*value).or_insert(us);
                     }
                 }

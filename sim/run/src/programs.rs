@@ -1,6 +1,5 @@
 //! Kafka nodes as programs.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -10,7 +9,7 @@ use broker::io::{Address, Disk, Input, Listener};
 use broker::metadata::KRAFT_VERSION;
 use broker::time::{Duration, Instant};
 use broker::{IdleTimers, Node};
-use engine::world::{Boot, Leaders, Machine, Outputs, Program, StartError, Timing};
+use engine::world::{Boot, Machine, Outputs, Program, StartError, Timing};
 use plan::{HostId, HostKind, NodeMode, Plan};
 
 use super::RunError;
@@ -72,9 +71,8 @@ impl Machine for NodeMachine {
         self.0.idle_timers(idle);
     }
 
-    fn hold_records(&mut self, period: Range<Instant>, _leaders: &Leaders) -> bool {
-        self.0.assume_load_until(period.end);
-        false
+    fn as_node_mut(&mut self) -> Option<&mut Node> {
+        Some(&mut self.0)
     }
 }
 

@@ -4,7 +4,7 @@ use broker::io::{Effect, Input};
 use broker::time::Instant;
 use broker::trace::Observation;
 use engine::nemesis::{ClusterView, Director, StateChanges};
-use engine::world::{Control, Leaders, Observer, SkipWindow};
+use engine::world::{CalmLoad, Control, Observer, SkipWindow};
 use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent, Value};
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
@@ -364,8 +364,8 @@ impl Observer for Recorder {
         if self.strategy.is_none() { self.nemesis.skip_window() } else { None }
     }
 
-    fn steady_leaders(&mut self) -> Option<Leaders> {
-        self.nemesis.steady_leaders(&self.view)
+    fn calm_loads(&mut self, now: Instant) -> Option<Vec<CalmLoad>> {
+        self.nemesis.calm_loads(&self.view, now)
     }
 
     /// Lets the checks evaluate their deadlines, which they otherwise do at the quorum's commits.

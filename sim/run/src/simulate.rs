@@ -35,6 +35,8 @@ use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, 
 pub struct RunOptions {
     /// Keeps a trace of all events up to this number.
     pub trace_until: Option<u64>,
+    /// The number of events that [`simulate_and_explain`] traces at once, because the run is likely to need them.
+    pub likely_explained: Option<u64>,
     /// Stops the run at this point.
     pub until: Option<Until>,
     /// Stops the run within a few hundred events of the first violation of a check of level `error`.
@@ -58,6 +60,7 @@ impl Default for RunOptions {
         let wall_watchdog = Duration::from_secs(300);
         RunOptions {
             trace_until: None,
+            likely_explained: None,
             until: None,
             until_violation: false,
             inert_faults: false,
@@ -102,14 +105,20 @@ pub fn simulate(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> RunOu
     replay(plan, setup, options, None).0
 }
 
-/// Like [`simulate`], but repeats a run that has a violation to record a trace up to the last event that the
-/// evidence needs. Adds a warning if the second run differs from the first.
+/// Like [`simulate`], but a run that has a violation or a loss gets a trace up to the last event that the evidence needs.
+/// Unless [`RunOptions::likely_explained`] covers that event, the run is repeated, and gets a warning if the second run differs from the first.
 pub fn simulate_and_explain(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> RunOutcome {
-    let outcome = simulate(plan, setup, options);
+    if options.trace_until.is_some() {
+        return simulate(plan, setup, options);
+    }
+    let kept = options.likely_explained.filter(|_| plan.sites.is_none());
+    let mut outcome = simulate(plan, setup, RunOptions { trace_until: kept, ..options });
+    let trace = outcome.trace.take();
     let last = outcome.check_results.findings.iter().filter_map(Finding::last_event).max();
     let Some(last) = last else { return outcome };
-    if options.trace_until.is_some() {
-        return outcome;
+    if let Some(mut trace) = trace.filter(|_| Some(last) <= kept) {
+        trace.truncate(trace.partition_point(|event| event.event <= last));
+        return RunOutcome { trace: Some(trace), ..outcome };
     }
     let mut again = simulate(plan, setup, RunOptions { trace_until: Some(last), ..options });
     if again.fingerprint != outcome.fingerprint {

@@ -1,6 +1,7 @@
 //! Statistics on the faults, panics and clients of a run.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::release::Release;
@@ -54,13 +55,11 @@ pub struct RunStats {
     pub first_dropped_connection: Option<(HostId, Instant)>,
     /// The clients that a broker has throttled.
     pub throttled: VecSet<HostId>,
-    /// The simulated time for which producers held their records under steady load.
+    /// The simulated time for which any producer held its records under steady load.
     pub batched: Duration,
-    /// The end of the last such period.
-    batched_until: Instant,
-    /// The time from which latencies are measured again.
-    detailed_at: Instant,
-    usual_ack_latency: UsualLatency,
+    /// For each topic, the end of the last such period.
+    batched_until: VecMap<Arc<str>, Instant>,
+    usual_ack_latencies: VecMap<HostId, UsualLatency>,
     delays: DelayMeter,
     delivery_latency: DeliveryLatency,
     fault_latency: FaultLatency,
@@ -82,7 +81,7 @@ impl RunStats {
             EventData::Client(history) => {
                 if let Some(host) = event.host {
                     self.client(host, event.at, history);
-                    self.delivery_latency.observe(host, event.at, history, event.at < self.detailed_at);
+                    self.delivery_latency.observe(host, event.at, history, &self.batched_until);
                 }
             }
             EventData::Node(_) => {}
@@ -105,6 +104,11 @@ impl RunStats {
         for (error, count) in &other.errors {
             *self.errors.entry(error.to_string()).or_default() += count;
         }
+    }
+
+    /// Returns whether any producer holds its records for a batch at this time, which is not before the last event.
+    pub fn holds_records_at(&self, at: Instant) -> bool {
+        self.batched_until.values().any(|until| at < *until)
     }
 
     /// Returns the delays of a run that ended at `end`, in chronological order.
@@ -160,11 +164,15 @@ impl RunStats {
                     event: event.event,
                 });
             }
-            WorldEvent::RecordsBatched { until, detailed_at } => {
-                let unused = self.batched_until - event.at;
-                self.batched = self.batched + (*until - event.at) - unused;
-                self.batched_until = *until;
-                self.detailed_at = *detailed_at;
+            WorldEvent::RecordsBatched { topics, until, .. } => {
+                let left = |ends: &VecMap<Arc<str>, Instant>| {
+                    ends.values().copied().fold(event.at, Instant::max) - event.at
+                };
+                self.batched -= left(&self.batched_until);
+                for topic in topics {
+                    self.batched_until.insert(topic.clone(), *until);
+                }
+                self.batched += left(&self.batched_until);
             }
             WorldEvent::FaultHealed { id, n } => {
                 if let Some(firing) = self.firing(id, *n) {
@@ -235,11 +243,11 @@ impl RunStats {
             }
             HistoryEvent::Acked { values, partition, .. } => {
                 self.acked += values.len() as u64;
+                let usual = self.usual_ack_latencies.entry(host).or_default();
+                let batched_until = self.batched_until.get(&partition.topic);
                 in_flight.remove(values, &mut |sent, count| {
-                    let is_batched = at < self.detailed_at;
-                    if let Some(us) =
-                        self.usual_ack_latency.correct((at - sent).as_micros() as u64, is_batched)
-                    {
+                    let is_batched = batched_until.is_some_and(|until| sent <= *until);
+                    if let Some(us) = usual.correct(sent, at, is_batched) {
                         self.ack_latencies_us.add(us, count);
                         self.fault_latency.acknowledged(
                             host,

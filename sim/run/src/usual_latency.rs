@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use broker::time::Instant;
+
 /// The number of latencies that are kept.
 const KEPT: usize = 256;
 /// The latency from which a record has waited for an outage or a start, in microseconds.
@@ -16,13 +18,21 @@ const MAX_SPREAD: u64 = 5;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct UsualLatency {
     recent: VecDeque<u64>,
+    /// When the first record was completed. Those sent before have waited for the start of a client.
+    first_at: Option<Instant>,
     /// Whether the last record was batched.
     is_batched: bool,
 }
 
 impl UsualLatency {
-    /// Returns the latency to count for a record that took `us`; `None` if it was batched and none is known.
-    pub fn correct(&mut self, us: u64, is_batched: bool) -> Option<u64> {
+    /// Returns the latency to count for a record that was sent at `sent` and completed `at`, in microseconds; `None` if it
+    /// was batched and none is known. A wait counts as it is.
+    pub fn correct(&mut self, sent: Instant, at: Instant, is_batched: bool) -> Option<u64> {
+        let us = (at - sent).as_micros() as u64;
+        let is_first = sent <= *self.first_at.get_or_insert(at);
+        if us >= WAIT_US || is_first && !is_batched {
+            return Some(us);
+        }
         if !std::mem::replace(&mut self.is_batched, is_batched) && is_batched {
             self.remove_short_waits();
         }
@@ -31,12 +41,10 @@ impl UsualLatency {
             self.recent.push_back(usual);
             return Some(usual);
         }
-        if us < WAIT_US {
-            if self.recent.len() == KEPT {
-                self.recent.pop_front();
-            }
-            self.recent.push_back(us);
+        if self.recent.len() == KEPT {
+            self.recent.pop_front();
         }
+        self.recent.push_back(us);
         Some(us)
     }
 
@@ -56,8 +64,10 @@ mod tests {
     #[test]
     fn batched_records_get_the_detailed_latencies_without_waits_in_turn() {
         let mut usual = UsualLatency::default();
-        assert_eq!(usual.correct(9, true), None);
-        assert_eq!([1, WAIT_US, 2, 11].map(|us| usual.correct(us, false)), [1, WAIT_US, 2, 11].map(Some));
-        assert_eq!([9, 9, 9].map(|us| usual.correct(us, true)), [1, 2, 1].map(Some));
+        let mut correct = |sent, us, is_batched| usual.correct(Instant(sent), Instant(sent + us), is_batched);
+        assert_eq!(correct(0, 4, false), Some(4), "the first record is not a usual one");
+        assert_eq!(correct(10, 9, true), None);
+        assert_eq!([1, WAIT_US, 2, 11].map(|us| correct(20, us, false)), [1, WAIT_US, 2, 11].map(Some));
+        assert_eq!([9, 9, WAIT_US, 9].map(|us| correct(30, us, true)), [1, 2, WAIT_US, 1].map(Some));
     }
 }

@@ -30,7 +30,7 @@ impl Simulation {
         Ok(Simulation::of_plan(source, &plan, RunOptions::default()))
     }
 
-    /// Runs a plan of the scenario `source`. A run with a violation or a loss is repeated, to find the events that led to it.
+    /// Runs a plan of the scenario `source`. A run with a violation or a loss may be repeated, to find the events that led to it.
     pub fn of_plan(source: &ScenarioSource, plan: &Plan, options: RunOptions) -> Simulation {
         let outcome = simulate_and_explain(plan, &RunSetup::kafka(), options);
         let (mut report, suggestions) = report_with_suggestions(&outcome, source);

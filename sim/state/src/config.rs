@@ -533,9 +533,9 @@ impl CheckerConfig {
             || groups.any(|group| group.skipping_reset_policy.is_none() && group.members.contains(&reader))
     }
 
-    /// Returns whether the scenario has any standalone consumer.
-    pub fn has_standalone_consumers(&self) -> bool {
-        !self.consumers.is_empty()
+    /// Returns whether the scenario has any consumer, in a group or not.
+    pub fn has_consumers(&self) -> bool {
+        !self.consumers.is_empty() || self.has_groups()
     }
 
     /// Returns whether the scenario has any consumer group.

@@ -58,6 +58,8 @@ pub struct Fetcher {
     /// The partitions that a replication throttle has paused, each with the end of its pause.
     throttled: VecMap<PartitionKey, Instant>,
     in_flight: Option<u64>,
+    /// Whether that fetch is known to need its response on time.
+    is_awaited: bool,
     /// The position last requested for each partition in the session.
     requested: VecMap<PartitionKey, RequestedPosition>,
     /// The partitions with a newly requested position that no response has covered yet.
@@ -167,6 +169,13 @@ impl Fetcher {
     pub fn sent(&mut self, call: u64) {
         crate::invariant!(self.in_flight.is_none(), "two Fetch requests in flight to the same leader");
         self.in_flight = Some(call);
+        self.is_awaited = false;
+    }
+
+    /// Returns true once for a fetch in flight whose successor will or may differ from it.
+    pub fn becomes_awaited(&mut self) -> bool {
+        let has_changes = !self.changed.is_empty() || !self.paused.is_empty();
+        self.is_busy() && has_changes && !std::mem::replace(&mut self.is_awaited, true)
     }
 
     /// Returns whether `call` is the in-flight fetch, and if so marks it as complete so that another can be

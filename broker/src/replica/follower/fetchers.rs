@@ -32,6 +32,13 @@ pub(in crate::replica) struct ReplicaFetcherManager {
     keeps_connections: bool,
 }
 
+/// Keeps the fetch in flight from [sleeping](crate::replica::sleep), if the next one will differ.
+fn await_fetch(fetcher: &mut Fetcher, leader: NodeId, out: &mut Outbox) {
+    if fetcher.becomes_awaited() {
+        out.list.push(Outgoing::AwaitFetch { leader });
+    }
+}
+
 impl ReplicaFetcherManager {
     /// Creates a manager without fetchers.
     pub fn new(defects: &DefectSet) -> Self {
@@ -109,6 +116,7 @@ impl ReplicaFetcherManager {
         out: &mut Outbox,
     ) -> Option<Instant> {
         let fetcher = self.by_leader.get_mut(&source)?;
+        await_fetch(fetcher, source, out);
         if fetcher.is_busy() || partitions.broker_epoch() < 0 || partitions.is_stopping() {
             return None;
         }
@@ -155,6 +163,7 @@ impl ReplicaFetcherManager {
             request: fetcher.session.build_request(request).into(),
             timeout: partitions.config().request_timeout,
         });
+        await_fetch(fetcher, source, out);
         None
     }
 
@@ -184,10 +193,12 @@ impl ReplicaFetcherManager {
     }
 
     /// Marks a partition as changed in its fetcher, after a change to its local log.
-    pub fn mark_changed(&mut self, partitions: &Partitions, key: &PartitionKey) {
-        let leader = partitions.get(key).and_then(Partition::leader);
-        if let Some(fetcher) = leader.and_then(|leader| self.by_leader.get_mut(&leader)) {
+    pub fn mark_changed(&mut self, partitions: &Partitions, key: &PartitionKey, out: &mut Outbox) {
+        if let Some(leader) = partitions.get(key).and_then(Partition::leader)
+            && let Some(fetcher) = self.by_leader.get_mut(&leader)
+        {
             fetcher.mark_changed(*key);
+            await_fetch(fetcher, leader, out);
         }
     }
 
@@ -306,7 +317,7 @@ impl ReplicaFetcherManager {
             );
         }
         partitions.push_event(key, PartitionEvent::HighWatermark);
-        self.mark_changed(partitions, &key);
+        self.mark_changed(partitions, &key, scope.out);
     }
 
     fn process_partition(

@@ -4,6 +4,7 @@ use super::ReplicaManager;
 use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::NodeId;
+use crate::io::ConnectionId;
 use crate::replica::Scope;
 use crate::replica::flushing::write_log_starts;
 use crate::replica::writeback::WRITEBACK_INTERVAL;
@@ -94,6 +95,16 @@ impl ReplicaManager {
     /// Notes that a simulation holds the records of steady load back until this time.
     pub fn assume_load_until(&mut self, until: Instant) {
         self.writeback.assume_load_until(until);
+    }
+
+    /// Sets the longest wait of a fetch that has nothing to return; zero lets every fetch return on time.
+    pub fn let_fetches_sleep(&mut self, longest: Duration, now: Instant) {
+        self.reads.let_sleep(longest, now);
+    }
+
+    /// Makes the fetch that waits on a connection, or else the next one, return on time.
+    pub fn wake_fetch(&mut self, connection: ConnectionId, now: Instant) {
+        self.reads.wake_fetch(connection, now);
     }
 
     /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.

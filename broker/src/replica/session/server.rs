@@ -7,7 +7,7 @@ use crate::ids::{LeaderEpoch, Offset, TopicId};
 use crate::replica::PartitionKey;
 use crate::replica::purgatory::OperationId;
 use crate::replica::read::FetchSender;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::wire::messages::TopicName;
 use crate::wire::messages::fetch_request::FetchPartition;
 use crate::wire::messages::fetch_response::PartitionData;
@@ -60,6 +60,8 @@ pub struct FetchSession {
     pub used_at: Instant,
     /// The session's delayed fetch, if any.
     pub waiting: Option<OperationId>,
+    /// The `max_wait_ms` of that fetch, while it sleeps.
+    pub sleep_period: Option<Duration>,
     partitions: VecMap<PartitionKey, CachedPartition>,
     dirty: VecMap<u64, PartitionKey>,
     turns: u64,
@@ -78,6 +80,7 @@ impl FetchSession {
             created_at: now,
             used_at: now,
             waiting: None,
+            sleep_period: None,
             partitions: VecMap::new(),
             dirty: VecMap::new(),
             turns: 0,

@@ -251,6 +251,7 @@ impl TestCluster {
     fn apply_effects(&mut self, from: NodeId, out: Effects) {
         for effect in out.list {
             match effect {
+                Effect::AwaitFetch { .. } => {}
                 Effect::Connect { connection, to } => self.connect((from, connection), &to, None),
                 Effect::Close { connection } => {
                     if let Some(other) = self.peers.remove(&(from, connection)) {

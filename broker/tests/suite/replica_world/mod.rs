@@ -84,7 +84,7 @@ impl World {
             }
             ("controller", _) => self.controller(Ok(self.alter_partition_response(&args)), &mut out),
             ("wait", Some(ms)) => self.wait(ms.parse().expect("milliseconds"), &mut out),
-            ("close", _) => self.with(&mut out, |b, _| b.connection_closed(client())),
+            ("close", _) => self.with(&mut out, |b, scope| b.connection_closed(client(), scope.now)),
             ("synced", _) => self.synced(&mut out),
             ("shutdown", _) => self.with(&mut out, |b, scope| b.shutdown(scope.disk, scope.out)),
             ("crash", _) => {

@@ -13,7 +13,7 @@ pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
     match effect {
         Outgoing::Effect(_) => unreachable!("only a control plane does that"),
         Outgoing::CreateRemoteMetadataTopic => unreachable!("only tiered storage does that"),
-        Outgoing::CloseChannel { .. } | Outgoing::RemoveFile { .. } => None,
+        Outgoing::CloseChannel { .. } | Outgoing::AwaitFetch { .. } | Outgoing::RemoveFile { .. } => None,
         Outgoing::CreateShareTopic { .. } => unreachable!("only share groups do that"),
         Outgoing::Reply { to, response } => Some(reply(to, response, image)),
         Outgoing::ReplyEncoded { to, body } => {

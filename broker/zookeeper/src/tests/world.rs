@@ -254,6 +254,7 @@ impl World {
         }
         for effect in out.list {
             match effect {
+                Effect::AwaitFetch { .. } => unreachable!("a server sends no Fetch request"),
                 Effect::Connect { connection, to } => self.connect((id, incarnation, connection), &to),
                 Effect::Close { connection } => self.close((id, incarnation, connection)),
                 Effect::Send { connection, frame } => {

@@ -92,7 +92,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a consumer does not re-read or skip records, and does not reset its position from a valid offset",
         "H-3; Jepsen nonmonotonic-poll, poll-skip",
         &[Fault, Heal, Restart, Change, Truncation, Lost, Read],
-        CheckerConfig::has_standalone_consumers,
+        CheckerConfig::has_consumers,
     ).of_harm()
     .with_external(external::gaps_in_responses),
     row::<consumer::TruncationNoticed>(
@@ -101,7 +101,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a consumer detects log truncation below its position before it consumes more records",
         "H-6; KIP-320",
         &[Fault, Heal, Restart, Change, Truncation, Lost, Read],
-        CheckerConfig::has_standalone_consumers,
+        CheckerConfig::has_consumers,
     ),
     row::<group::GroupOwners>(
         "group-owners",

@@ -212,7 +212,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "clients never read uncommitted records, and never get an end offset below what they have already read",
         "HWMONO, P-14; KIP-207",
         &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Read],
-        CheckerConfig::has_standalone_consumers,
+        CheckerConfig::has_consumers,
     ),
     row::<OfQuorum<quorum::OneVote>>(
         "one-vote",

@@ -31,7 +31,7 @@ pub struct ReplayArgs {
     /// Stop at a simulated time (`12s`) or at an event number (`151002`).
     #[arg(long, value_name = "T|EVENT")]
     until: Option<String>,
-    /// Print the state of the cluster at a simulated time (`18.33s`) or after an event (`53212`).
+    /// Stop at a simulated time (`18.33s`) or after an event (`53212`), and print the state of the cluster.
     #[arg(long, value_name = "T|EVENT", conflicts_with_all = ["trace", "format"])]
     at: Option<String>,
     /// Step forward and backward from --at, interactively.
@@ -65,8 +65,13 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     origin.until = args.until.clone().or(origin.until);
     let stop = origin.until.as_deref().map(|text| until::parse("--until", text)).transpose()?;
     let plan = select::plan(&origin, seed)?;
+    let has_files = args.page.html.is_some() || args.perfetto.is_some();
+    if let Some(at) = at.filter(|_| stop.is_none() && !args.step && !has_files) {
+        cluster_state::simulate_and_print(&plan, at, screen)?;
+        return Ok(Exit::AsExpected);
+    }
     let has_trace = args.trace != TraceLevel::Off && args.format == Format::Human;
-    let is_kept = has_trace || args.page.html.is_some() || args.perfetto.is_some() || at.is_some();
+    let is_kept = has_trace || has_files || at.is_some();
     let options = RunOptions {
         until: stop,
         trace_until: is_kept.then_some(u64::MAX),
@@ -88,7 +93,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     }
     if let Some(at) = at {
         cluster_state::print_state(&recordings, &plan, at, args.step, screen)?;
-        return Ok(Exit::from_code(i32::from(new.exit_code)));
+        return Ok(Exit::AsExpected);
     }
     if args.format == Format::Json {
         screen.print_document(&new)?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, Mutex};
 
 use clap::Args;
@@ -163,15 +163,17 @@ struct ShownRun {
     suggestions: Vec<Suggestion>,
     recording: Option<Recording>,
     metrics: Option<Metrics>,
+    /// See [`RunResult::explained_events`].
+    explained_events: u64,
     /// The reports of the other seeds.
     others: Vec<Report>,
 }
 
 impl ShownRun {
     fn of(result: RunResult) -> ShownRun {
-        let RunResult { entry, report, recording, metrics, suggestions, .. } = result;
+        let RunResult { entry, report, recording, metrics, suggestions, explained_events, .. } = result;
         let run = SeedRun { item: entry.item, report: report.expect("the report was requested") };
-        ShownRun { run, suggestions, recording, metrics, others: Vec::new() }
+        ShownRun { run, suggestions, recording, metrics, explained_events, others: Vec::new() }
     }
 }
 
@@ -196,12 +198,17 @@ fn worst_run(
     };
     let untraced = Batch { options, workers, naming: None, ..*batch };
     let results = Mutex::new(BTreeMap::new());
+    // Once a seed has needed a trace, the later ones record theirs at once, and are not repeated for it.
+    let explained = AtomicU64::new(0);
     let run_seed = |seed| {
         let result = if seed == first_seed {
             run_alone(batch, origin, seed)?
         } else {
-            ShownRun::of(untraced.run_item(&Item::new(origin, seed)?, true)?)
+            let likely_explained = Some(explained.load(Ordering::Relaxed) * 2).filter(|events| *events > 0);
+            let later = Batch { options: RunOptions { likely_explained, ..options }, ..untraced };
+            ShownRun::of(later.run_item(&Item::new(origin, seed)?, true)?)
         };
+        explained.fetch_max(result.explained_events, Ordering::Relaxed);
         let run = result.run.clone();
         results.lock().expect("the lock is not poisoned").insert(seed, result);
         Ok::<_, Failure>(run)
@@ -238,7 +245,7 @@ fn show(
     args: &RunArgs,
     screen: &Screen,
 ) -> Result<Exit, Failure> {
-    let ShownRun { run: SeedRun { mut report, .. }, suggestions, recording, metrics, others } = shown;
+    let ShownRun { run: SeedRun { mut report, .. }, suggestions, recording, metrics, others, .. } = shown;
     if let (Some(file), Some(metrics), Some(naming)) = (&args.metrics, &metrics, batch.naming) {
         page::write(file, &open_metrics(metrics, naming, args.alerts.scrape_interval * 1_000_000))?;
     }

@@ -168,6 +168,7 @@ impl Bench {
         self.history.extend(out.history);
         for effect in out.effects.list {
             match effect {
+                Effect::AwaitFetch { .. } => {}
                 Effect::Connect { connection, to } => self.connect(i, connection, &to),
                 Effect::Close { connection } => self.close((i, connection)),
                 Effect::Send { connection, frame } => {

@@ -12,6 +12,7 @@ use broker::time::{Duration, Instant, earliest};
 use broker::timing::ProcessTiming;
 use broker::wire::messages::MetadataResponse;
 use broker::wire::{Request, Response};
+use plan::Batching;
 use plan::config::{Backoff, ConsumerConfig, Rebootstrap};
 use plan::history::HistoryEvent;
 use plan::seed::{ChaCha8Rng, Seed};
@@ -319,6 +320,16 @@ impl<T> ClusterClient<T> {
         out: &mut Outputs,
     ) {
         self.network.send_with_timeout(timeout, node, &request.into(), Tag::Own(tag), now, out);
+    }
+
+    /// Keeps the fetch in flight to a node from sleeping.
+    pub fn await_fetch(&self, node: NodeId, out: &mut Outputs) {
+        self.network.await_fetch(node, out);
+    }
+
+    /// Returns whether no request or attempt to connect has waited for longer than it does in a healthy cluster.
+    pub fn is_answered(&self, now: Instant) -> bool {
+        self.network.longest_wait(now) <= Batching::TRANSFER_TIME
     }
 
     /// Returns whether this node is in reconnect backoff after a closed or failed connection.

@@ -332,6 +332,19 @@ impl<T> Network<T> {
         self.peers.get(&node).is_some_and(|peer| matches!(peer.state, State::Up { .. }))
     }
 
+    /// Performs [`Effect::AwaitFetch`] on the connection to a node.
+    pub fn await_fetch(&self, node: NodeId, out: &mut Outputs) {
+        if let Some(connection) = self.peers.get(&node).and_then(|peer| peer.state.connection()) {
+            out.effects.push(Effect::AwaitFetch { connection });
+        }
+    }
+
+    /// Returns for how long the oldest request or attempt to connect has waited.
+    pub fn longest_wait(&self, now: Instant) -> Duration {
+        let waits = self.peers.keys().filter_map(|node| self.wait(*node, now));
+        waits.map(|request| request.waited).max().unwrap_or_default()
+    }
+
     /// Returns the number of in-flight requests on all connections.
     pub fn in_flight(&self) -> usize {
         self.peers.values().map(|peer| peer.in_flight.len()).sum()
@@ -421,6 +434,11 @@ impl<T> Network<T> {
 
     /// Returns the oldest request to a node, or the attempt to connect, if that has taken long.
     fn long_wait(&self, node: NodeId, now: Instant) -> Option<UnansweredRequest> {
+        self.wait(node, now).filter(|request| request.waited >= LONG_WAIT)
+    }
+
+    /// Returns the oldest request to a node, or the attempt to connect.
+    fn wait(&self, node: NodeId, now: Instant) -> Option<UnansweredRequest> {
         let peer = self.peers.get(&node)?;
         let (api_key, timeout, deadline) = match (&peer.state, peer.in_flight.front()) {
             (State::Connecting { deadline, .. }, _) => (None, peer.setup_timeout(&self.settings), *deadline),
@@ -433,9 +451,6 @@ impl<T> Network<T> {
         // Throttling and skipped steady state postpone the deadline, and do not count.
         let waited = timeout.saturating_sub(deadline.saturating_since(now));
         let is_librdkafka = self.settings.is_librdkafka;
-        if waited < LONG_WAIT {
-            return None;
-        }
         Some(UnansweredRequest { node, api_key, waited, timeout, is_librdkafka })
     }
 

@@ -166,6 +166,7 @@ impl<C: Client> FakeCluster<C> {
         self.history.extend(out.history);
         for effect in out.effects.list {
             match effect {
+                Effect::AwaitFetch { .. } => {}
                 Effect::Connect { connection, to } => {
                     let broker: i32 = to.host.trim_start_matches('b').parse().unwrap();
                     if self.down.contains(&broker) {

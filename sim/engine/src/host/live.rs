@@ -13,11 +13,9 @@ use bytes::Bytes;
 use plan::HostId;
 
 use super::run::RunEnd;
-use super::step::{flush_events, observe, step_machine};
+use super::step::{Sim, flush_events, observe, process_due_events, step_machine};
 use crate::world::core::{Core, EndReason};
-use crate::world::panics::install_hook;
-use crate::world::plugin::Sim;
-use crate::world::{Control, DiskBackend, HostState, Observer, Outputs, StoredFiles, WorldSpec};
+use crate::world::{Control, DiskBackend, HostState, Observer, StoredFiles, WorldSpec};
 
 /// The maximum number of inputs that simulated hosts handle between two checks for external input.
 const MAX_STEPS_PER_POLL: usize = 256;
@@ -93,8 +91,8 @@ impl<'a> Live<'a> {
         arrivals: &'a Receiver<ExternalInput>,
         set_port_open: &'a dyn Fn(&Address, bool),
     ) -> Live<'a> {
-        install_hook();
-        let mut core = Core::new(spec);
+        let mut sim = Sim::new(spec, observer);
+        let core = &mut sim.core;
         for (host, address) in advertised {
             core.net.advertise(address.clone(), host.0);
         }
@@ -105,7 +103,6 @@ impl<'a> Live<'a> {
         }
         let simulated =
             (0..core.hosts.len() as u32).filter(|host| !external.contains(&HostId(*host))).collect();
-        let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
         let clients = VecMap::new();
         let opening = VecSet::new();
         let advertised = advertised.clone();
@@ -199,7 +196,6 @@ impl<'a> Live<'a> {
             self.update_ports();
             let next = self.next_step_at();
             let core = &mut self.sim.core;
-            // Real-time mode has no madsim tasks, so drop pending start and stop requests.
             core.lifecycle.clear();
             if is_real_time {
                 self.wait_for_input(next)
@@ -252,24 +248,9 @@ impl<'a> Live<'a> {
         }
     }
 
-    fn process_due_events(&mut self) {
-        let sim = &mut self.sim;
-        flush_events(sim);
-        while sim.core.end.is_none()
-            && let Some(event) = sim.core.event_queue.pop_due(sim.core.now)
-        {
-            if sim.core.process_event(event) {
-                observe(sim, |observer, control| observer.alarm(control));
-            } else if !sim.core.events.is_empty() {
-                flush_events(sim);
-                observe(sim, |observer, control| observer.after_step(control));
-            }
-        }
-    }
-
     /// Processes the events that are due, and lets the simulated hosts handle their pending inputs, up to a limit.
     pub(super) fn step_cluster(&mut self) {
-        self.process_due_events();
+        process_due_events(&mut self.sim);
         let mut left = MAX_STEPS_PER_POLL;
         let mut worked = true;
         while worked && left > 0 {
@@ -278,7 +259,7 @@ impl<'a> Live<'a> {
                 worked |= self.sim.core.hosts[host as usize].is_ready() && step_machine(&mut self.sim, host);
                 left = left.saturating_sub(1);
             }
-            self.process_due_events();
+            process_due_events(&mut self.sim);
         }
     }
 
@@ -375,9 +356,10 @@ impl<'a> Live<'a> {
     pub(super) fn handle_external_input(&mut self, arrival: ExternalInput) {
         match arrival {
             ExternalInput::Synced { host, token, result } => {
-                let slot = &mut self.sim.core.hosts[host.0 as usize];
+                let core = &mut self.sim.core;
+                let slot = &mut core.hosts[host.0 as usize];
                 if let Some(result) = slot.disk.on_backend_synced(token, result) {
-                    slot.enqueue(Input::DiskSynced { token, result });
+                    slot.enqueue(Input::DiskSynced { token, result }, &mut core.event_queue);
                 }
             }
             ExternalInput::Stop => self.sim.core.end(EndReason::Ended),

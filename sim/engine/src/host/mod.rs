@@ -1,12 +1,11 @@
-//! Drives the sans-IO machines of a simulation: one task per machine delivers its inputs and executes its
-//! effects.
+//! Drives the sans-IO machines of a simulation: delivers their inputs and executes their effects.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `run.rs` | [`run`], [`run_on_current_thread`]: run a world from first boot to end |
 //! | `live.rs` | [`Live`]: a world in real time, with external clients |
 //! | `processes.rs` | [`Processes`]: a world whose external hosts are real processes, on a shared clock |
-//! | `scheduler.rs` | the madsim tasks: one for the event queue and one per machine |
+//! | `scheduler.rs` | the loop of a simulated run |
 //! | `step.rs` | one step of a machine: its input, effects and events |
 
 mod live;

@@ -2,20 +2,17 @@
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
-use madsim::plugin::simulator;
 use madsim::runtime::Runtime;
 
-use super::scheduler::Scheduler;
-use crate::world::core::{Core, EndReason};
-use crate::world::panics::install_hook;
-use crate::world::plugin::{Shared, Sim, WorldPlugin};
-use crate::world::{Observer, Outputs, PartitionPeriod, SampledMetrics, Traffic, WorldSpec};
+use super::scheduler::{Progress, run_to_end};
+use super::step::Sim;
+use crate::world::core::EndReason;
+use crate::world::{Observer, PartitionPeriod, SampledMetrics, Traffic, WorldSpec};
 
 /// The wall-clock time between two calls of a run's monitor.
 const MONITOR_INTERVAL: Duration = Duration::from_millis(100);
@@ -80,34 +77,31 @@ pub fn run_monitored(
     monitor: &mut dyn FnMut(Instant) -> Option<EndReason>,
 ) -> RunEnd {
     let watchdog = spec.wall_watchdog;
-    let world = match World::new(spec, observer) {
-        Ok(world) => world,
+    let mut sim = match create(spec, observer) {
+        Ok(sim) => sim,
         Err(end) => return *end,
     };
+    let progress = Progress::default();
     let (done, is_done) = channel();
-    let thread_world = world.clone();
-    let thread = std::thread::Builder::new().name("simulation".to_owned()).spawn(move || {
-        let result = thread_world.drive();
-        // Sending fails only if the caller's thread has died.
-        let _ = done.send(());
-        result
-    });
-    let result = match thread {
-        Err(error) => Err(format!("failed to start a thread: {error}")),
-        Ok(thread) => {
-            if let Some(reason) = watch(&world.shared, &is_done, watchdog, monitor) {
-                let _ = world.shared.stop.set(reason);
-            }
-            thread.join().unwrap_or_else(|payload| Err(message_of(payload.as_ref())))
+    let result = std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("simulation".to_owned()).spawn_scoped(scope, || {
+            // The channel closes when the thread ends.
+            let _done = done;
+            drive(&mut sim, &progress)
+        });
+        let thread = thread.map_err(|error| format!("failed to start a thread: {error}"))?;
+        if let Some(reason) = watch(&progress, &is_done, watchdog, monitor) {
+            let _ = progress.stop.set(reason);
         }
-    };
-    finish(&world.shared, result)
+        thread.join().unwrap_or_else(|payload| Err(message_of(payload.as_ref())))
+    });
+    finish(sim, result)
 }
 
 /// Waits until a run is done. Returns early with a reason if the monitor has one, or if the run takes `watchdog`
 /// for [`WATCHDOG_PROGRESS`] of simulated time.
 fn watch(
-    shared: &Shared,
+    progress: &Progress,
     is_done: &Receiver<()>,
     watchdog: Duration,
     monitor: &mut dyn FnMut(Instant) -> Option<EndReason>,
@@ -116,7 +110,7 @@ fn watch(
     let mut since = Instant::ZERO;
     let mut waited = Duration::ZERO;
     while is_done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-        let now = Instant(shared.now.load(Ordering::Relaxed));
+        let now = Instant(progress.now.load(Ordering::Relaxed));
         (since, waited) =
             if now - since >= WATCHDOG_PROGRESS { (now, Duration::ZERO) } else { (since, waited + interval) };
         if let Some(reason) = monitor(now) {
@@ -132,80 +126,58 @@ fn watch(
 /// Like [`run`], but on the current thread, which must not have run a world before, and without a watchdog.
 /// An observer may then fork the process during the run, since a fork keeps only the calling thread.
 pub fn run_on_current_thread(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
-    match World::new(spec, observer) {
-        Ok(world) => finish(&world.shared, world.drive()),
+    match create(spec, observer) {
+        Ok(mut sim) => {
+            let result = drive(&mut sim, &Progress::default());
+            finish(sim, result)
+        }
         Err(end) => *end,
     }
 }
 
-/// A world that has not started running.
-#[derive(Clone)]
-struct World {
-    shared: Arc<Shared>,
-    schedule_seed: u64,
+/// Creates a world that has not started, or returns the end of one whose hosts are not in the order of their ids.
+fn create(spec: WorldSpec, observer: Box<dyn Observer>) -> Result<Sim, Box<RunEnd>> {
+    let Some((index, host)) = spec.hosts.iter().enumerate().find(|(i, host)| host.id.0 as usize != *i) else {
+        return Ok(Sim::new(spec, observer));
+    };
+    let message =
+        format!("host {} ({}) is at index {index}, which differs from its id", host.id.0, host.name);
+    Err(Box::new(RunEnd {
+        observer,
+        reason: EndReason::Failed { message },
+        at: Instant::ZERO,
+        skipped_us: 0,
+        inputs: 0,
+        traffic: Vec::new(),
+        disks: Vec::new(),
+        metrics: SampledMetrics::new(),
+        partitions: Vec::new(),
+    }))
 }
 
-impl World {
-    fn new(spec: WorldSpec, observer: Box<dyn Observer>) -> Result<World, Box<RunEnd>> {
-        if let Some((index, host)) = spec.hosts.iter().enumerate().find(|(i, host)| host.id.0 as usize != *i)
-        {
-            let message =
-                format!("host {} ({}) is at index {index}, which differs from its id", host.id.0, host.name);
-            let reason = EndReason::Failed { message };
-            let end = RunEnd {
-                observer,
-                reason,
-                at: Instant::ZERO,
-                skipped_us: 0,
-                inputs: 0,
-                traffic: Vec::new(),
-                disks: Vec::new(),
-                metrics: SampledMetrics::new(),
-                partitions: Vec::new(),
-            };
-            return Err(Box::new(end));
-        }
-        install_hook();
-        let schedule_seed = spec.seed.derive("schedule");
-        let sim = Sim { core: Core::new(spec), observer: Some(observer), outputs: Outputs::default() };
-        Ok(World { shared: Arc::new(Shared::new(sim)), schedule_seed })
-    }
-
-    fn drive(&self) -> Result<(), String> {
-        // The runtime comes first: it fixes the keys of every hash map that madsim makes on this thread.
-        let runtime = Runtime::with_seed_and_config(self.schedule_seed, madsim::Config::default());
-        runtime.add_simulator::<WorldPlugin>();
-        let result = catch_unwind(AssertUnwindSafe(|| {
-            let world = self.shared.clone();
-            runtime.block_on(async { Scheduler::new(world, simulator::<WorldPlugin>()).run().await })
-        }));
-        drop(runtime);
-        result.map_err(|payload| message_of(payload.as_ref()))
-    }
+/// Runs a world as the one task of a madsim runtime.
+fn drive(sim: &mut Sim, progress: &Progress) -> Result<(), String> {
+    // The runtime comes first: it fixes the keys of every hash map that is made on this thread.
+    let runtime = Runtime::with_seed_and_config(sim.core.seed.derive("runtime"), madsim::Config::default());
+    let result = catch_unwind(AssertUnwindSafe(|| runtime.block_on(async { run_to_end(sim, progress) })));
+    result.map_err(|payload| message_of(payload.as_ref()))
 }
 
-fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
-    let mut sim = shared.lock();
-    let core = &mut sim.core;
-    // After a panic of the simulator the tasks may still hold the world: leave nothing of the machines in it.
-    let disks = core.hosts.drain(..).map(|host| -> Box<dyn Disk> { Box::new(host.disk) }).collect();
+fn finish(Sim { mut core, observer, .. }: Sim, result: Result<(), String>) -> RunEnd {
     let reason = match result {
         Err(message) => EndReason::Failed { message },
-        Ok(()) => core.end.take().unwrap_or(EndReason::Quiet),
+        Ok(()) => core.end.unwrap_or(EndReason::Quiet),
     };
-    let at = Instant(core.now);
-    let inputs = core.inputs;
-    let observer = sim.observer.take().unwrap_or_else(|| Box::new(NullObserver));
     RunEnd {
-        observer,
+        observer: observer.unwrap_or_else(|| Box::new(NullObserver)),
         reason,
-        at,
-        skipped_us: sim.core.skipper.skipped_us,
-        inputs,
-        traffic: sim.core.net.traffic(),
-        disks,
-        metrics: sim.core.metrics.take().map(|sampler| sampler.series).unwrap_or_default(),
-        partitions: sim.core.partitions.values().cloned().collect(),
+        at: Instant(core.now),
+        skipped_us: core.skipper.skipped_us,
+        inputs: core.inputs,
+        traffic: core.net.traffic(),
+        disks: core.hosts.drain(..).map(|host| -> Box<dyn Disk> { Box::new(host.disk) }).collect(),
+        metrics: core.metrics.map(|sampler| sampler.series).unwrap_or_default(),
+        partitions: core.partitions.into_values().collect(),
     }
 }
 

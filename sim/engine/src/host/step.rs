@@ -1,5 +1,4 @@
-//! One step of a machine: its input, effects and events. A step runs under one lock, at one instant of
-//! simulated time.
+//! One step of a machine: its input, effects and events. A step runs at one instant of simulated time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -9,10 +8,41 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind};
 
-use crate::world::core::EndReason;
-use crate::world::panics::catch_panic;
-use crate::world::plugin::Sim;
-use crate::world::{Boot, Control, HostState, StartError};
+use crate::world::core::{Core, EndReason};
+use crate::world::panics::{catch_panic, install_hook};
+use crate::world::{Boot, Control, HostState, Observer, Outputs, StartError, WorldSpec};
+
+/// The simulation state, and the observer that records events and injects faults.
+pub(super) struct Sim {
+    pub core: Core,
+    /// The observer; absent only while it acts, and after the run.
+    pub observer: Option<Box<dyn Observer>>,
+    /// The output buffer, reused for every step.
+    pub outputs: Outputs,
+}
+
+impl Sim {
+    /// Creates a world that has not started.
+    pub fn new(spec: WorldSpec, observer: Box<dyn Observer>) -> Sim {
+        install_hook();
+        Sim { core: Core::new(spec), observer: Some(observer), outputs: Outputs::default() }
+    }
+}
+
+/// Processes the events of the queue whose time has come, until the run ends.
+pub(super) fn process_due_events(sim: &mut Sim) {
+    flush_events(sim);
+    while sim.core.end.is_none()
+        && let Some(event) = sim.core.event_queue.pop_due(sim.core.now)
+    {
+        if sim.core.process_event(event) {
+            observe(sim, |observer, control| observer.alarm(control));
+        } else if !sim.core.events.is_empty() {
+            flush_events(sim);
+            observe(sim, |observer, control| observer.after_step(control));
+        }
+    }
+}
 
 /// Runs a machine's next turn: its boot, or one input. Returns `false` if there was nothing to do.
 pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
@@ -24,7 +54,7 @@ pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
     let failure = if slot.machine.is_none() {
         boot(sim, host)
     } else {
-        let Some(input) = slot.next_input(host, core.now, &mut core.event_queue) else { return false };
+        let Some(input) = slot.next_input(core.now, &mut core.event_queue) else { return false };
         if core.inputs >= core.event_budget {
             core.end(EndReason::EventBudget);
             return false;
@@ -120,6 +150,7 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
                 stop = refused.err().map(|message| StopKind::Panic { message });
             }
             Effect::Close { connection } => net.close(&mut ctx, host, connection),
+            Effect::AwaitFetch { connection } => sim.core.wake_fetch(host, connection),
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
     }
@@ -139,7 +170,7 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
 }
 
 /// Lets the observer act on the world, then reports the resulting events to it.
-pub(super) fn observe(sim: &mut Sim, call: impl FnOnce(&mut dyn crate::world::Observer, &mut dyn Control)) {
+pub(super) fn observe(sim: &mut Sim, call: impl FnOnce(&mut dyn Observer, &mut dyn Control)) {
     if let Some(mut observer) = sim.observer.take() {
         let result = catch_unwind(AssertUnwindSafe(|| call(observer.as_mut(), &mut sim.core)));
         sim.observer = Some(observer);

@@ -1,6 +1,7 @@
 //! Advances a run through its phases and injects faults when they are due.
 
 mod alarm;
+mod calm_loads;
 mod client_timers;
 mod clusters;
 mod migration;
@@ -101,7 +102,7 @@ impl Director {
             supervisors: Supervisor::all(plan),
             timers: client_timers::ClientTimers::new(plan),
             settle: SettleProgress::new(plan),
-            skipping: Default::default(),
+            skipping: skipping::Skipping::new(plan),
             failed_starts: Vec::new(),
             probe_kills: 0,
             exits: ExitLog::default(),
@@ -250,7 +251,7 @@ impl Director {
         self.timers.observe(&self.plan, view, now, host, data);
         self.alarm.is_hit |= self.run_extension.is_waiting;
         self.note_milestone(data, now);
-        self.skipping.observe(now, data);
+        self.skipping.observe(now, host, data);
         if self.ending.is_ended || !self.node_events.is_watching() {
             return;
         }

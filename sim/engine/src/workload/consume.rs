@@ -10,7 +10,7 @@ use broker::time::Instant;
 use super::application::crash_in_poll;
 use crate::client::{Consumer, ConsumerConfig};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::world::{FetchLag, StartError};
+use crate::world::{FetchLag, Leaders, StartError};
 
 /// The program of a consumer machine. It has nothing to commit, and so exits at once when asked to shut down.
 #[derive(Debug, Clone)]
@@ -66,6 +66,10 @@ impl Machine for ConsumeMachine {
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.consumer.idle_timers(false, idle);
+    }
+
+    fn is_steady(&self, _now: Instant, leaders: &Leaders) -> bool {
+        self.consumer.follows(leaders)
     }
 
     fn take_fetch_lag(&mut self) -> Option<FetchLag> {

@@ -531,13 +531,17 @@ impl Machine for ProduceMachine {
     }
 
     /// A producer with outdated metadata must find that out with one record, not with a batch.
-    fn hold_records(&mut self, period: Range<Instant>, leaders: &Leaders) -> bool {
+    fn is_steady(&self, now: Instant, leaders: &Leaders) -> bool {
         let mut of_topic = leaders.iter().filter(|(partition, _)| partition.topic == self.load.topic);
-        let is_ready = self.pending.is_none()
-            && !self.is_at_end()
-            && of_topic.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader));
-        self.held = if is_ready { period } else { period.start..period.start };
-        is_ready
+        self.pending.is_none()
+            && self.producer.is_answered(now)
+            && (self.is_at_end()
+                || of_topic.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader)))
+    }
+
+    fn hold_records(&mut self, period: Range<Instant>) -> bool {
+        self.held = period;
+        !self.is_at_end()
     }
 }
 
@@ -683,8 +687,9 @@ mod tests {
         let unknown: Leaders =
             [(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))].into();
         let period = Instant(1_900_000)..Instant(2_250_000);
-        assert!(!cluster.client.0.hold_records(period.clone(), &unknown));
-        assert!(cluster.client.0.hold_records(period, &Leaders::new()));
+        assert!(!cluster.client.0.is_steady(period.start, &unknown));
+        assert!(cluster.client.0.is_steady(period.start, &Leaders::new()));
+        assert!(cluster.client.0.hold_records(period));
         cluster.advance_ms(340);
         assert!(sent(&cluster).is_empty());
         cluster.advance_ms(30);

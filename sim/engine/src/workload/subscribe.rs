@@ -9,7 +9,7 @@ use scenarios::model::Processing;
 use super::application::Application;
 use crate::client::{ConsumerConfig, GroupConsumer, GroupMember, SlowRecordsSeen};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::world::{FetchLag, StartError};
+use crate::world::{FetchLag, Leaders, StartError};
 
 /// The program of a group member's machine. On shutdown it finishes processing, leaves the group and halts.
 #[derive(Debug, Clone)]
@@ -51,6 +51,7 @@ impl Machine for SubscribeMachine {
         }
         self.consumer.step(now, input, out);
         self.application.run(&mut self.consumer, now, out);
+        self.consumer.await_fetches(now, out);
         if self.consumer.is_closed() {
             out.effects.push(Effect::Halt { reason: self.application.exit_reason() });
         }
@@ -62,6 +63,10 @@ impl Machine for SubscribeMachine {
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.consumer.idle_timers(idle);
+    }
+
+    fn is_steady(&self, now: Instant, leaders: &Leaders) -> bool {
+        self.consumer.is_steady(now, leaders)
     }
 
     fn take_fetch_lag(&mut self) -> Option<FetchLag> {

@@ -330,6 +330,7 @@ impl Machine for TransformMachine {
         self.consumer.step(now, input.clone(), out);
         self.producer.step(now, input, out);
         self.advance(now, out);
+        self.consumer.await_fetches(now, out);
         if self.consumer.is_closed() {
             let reason = self.config_error.take().map_or(ExitReason::ControlledShutdown, ExitReason::client);
             out.effects.push(Effect::Halt { reason });

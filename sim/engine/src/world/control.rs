@@ -247,8 +247,9 @@ pub trait Observer: Any + Send {
     fn skip_window(&self) -> Option<SkipWindow> {
         None
     }
-    /// Returns the leader of each partition, if all replicas and readers have kept up with the load since the last call.
-    fn steady_leaders(&mut self) -> Option<super::Leaders> {
+    /// Returns the loads whose replicas and readers keep up; `None` if a fault may come before the end of the
+    /// [window](Observer::skip_window).
+    fn calm_loads(&mut self, _now: Instant) -> Option<Vec<super::CalmLoad>> {
         None
     }
     /// Called when steady state has been skipped until `at`, before any host's next step. Short skips are added up

@@ -14,6 +14,7 @@ use plan::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
 use plan::{HostId, NodeMode};
 use scenarios::model::{DiskMode, Milli};
 
+use super::calm::Calm;
 use super::clock::SkewedClock;
 use super::control::{
     Control, DiskImpairment, EffectId, InFlightMessage, Intercept, LinkEffect, NetworkPartition,
@@ -28,7 +29,6 @@ use super::net::{Links, NetContext, SimNet, Termination};
 use super::panics::catch_panic;
 use super::skip::Skipper;
 use super::spec::WorldSpec;
-use super::task_waker::TaskWaker;
 
 /// The reason why a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub enum EndReason {
     Failed { message: String },
 }
 
-/// A lifecycle change that the scheduler applies to a machine's task once the world is unlocked.
+/// A change of a machine's state, which a run with real processes applies to them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lifecycle {
     Start(u32),
@@ -72,14 +72,12 @@ pub(crate) struct Core {
     pub(crate) event_queue: EventQueue,
     /// Events not yet reported to the observer.
     pub(crate) events: Vec<(Option<HostId>, EventData)>,
-    /// Lifecycle changes not yet applied by the scheduler.
+    /// Lifecycle changes that have not been applied yet.
     pub(crate) lifecycle: Vec<Lifecycle>,
     pub(crate) end: Option<EndReason>,
     pub(crate) inputs: u64,
     pub(crate) event_budget: u64,
-    /// Wakes the task that processes the event queue, which sleeps until `pump_until`.
-    pub(crate) pump: TaskWaker,
-    pub(crate) pump_until: u64,
+    pub(crate) calm: Calm,
     pub(crate) skipper: Skipper,
     pub(crate) metrics: Option<Box<MetricSampler>>,
     /// Every network partition so far.
@@ -104,7 +102,7 @@ impl Core {
             let mut disk = SimDisk::new(spec.seed, i, write.clone(), fsync.clone());
             disk.connect(host.object_store, spec.seed, i);
             let clock = SkewedClock::new(host.clock);
-            hosts.push(HostSlot::new(host.name, host.program, host.is_node, host.timing, clock, disk));
+            hosts.push(HostSlot::new(i, host.name, host.program, host.is_node, host.timing, clock, disk));
         }
         for process in 0..count {
             for thread in hosts[process].threads.clone() {
@@ -128,8 +126,7 @@ impl Core {
             end: None,
             inputs: 0,
             event_budget: spec.event_budget,
-            pump: TaskWaker::default(),
-            pump_until: 0,
+            calm: Calm::default(),
             skipper: Skipper::default(),
             partitions: BTreeMap::new(),
             metrics: spec.sampled_clusters.map(|clusters| Box::new(MetricSampler::new(clusters))),
@@ -161,13 +158,13 @@ impl Core {
                 if slot.incarnation == incarnation
                     && let Some(result) = slot.disk.complete(token)
                 {
-                    slot.enqueue(Input::DiskSynced { token, result });
+                    slot.enqueue(Input::DiskSynced { token, result }, &mut self.event_queue);
                 }
             }
             Event::Deadline { host, incarnation } => {
                 let slot = &mut self.hosts[host as usize];
                 if slot.incarnation == incarnation && slot.state != HostState::Down {
-                    slot.on_timer(host, self.now, &mut self.event_queue);
+                    slot.on_timer(self.now, &mut self.event_queue);
                 }
             }
             Event::Booted { host } => {
@@ -175,6 +172,7 @@ impl Core {
                     self.start_incarnation(host);
                 }
             }
+            Event::DetailReturns => {}
             Event::Alarm => return true,
         }
         false
@@ -192,7 +190,7 @@ impl Core {
             let event = Event::Disk { host, incarnation: slot.incarnation, token: token.0 };
             self.event_queue.schedule(self.now.saturating_add(latency), event);
         }
-        slot.update_deadline(host, self.now, &mut self.event_queue);
+        slot.update_deadline(self.now, &mut self.event_queue);
     }
 
     /// Starts the next incarnation of a machine.
@@ -202,6 +200,7 @@ impl Core {
         slot.runs_at = None;
         slot.incarnation = slot.boots;
         slot.boots += 1;
+        slot.wake(&mut self.event_queue);
         let incarnation = slot.incarnation;
         if let Some(mode) = slot.mode {
             slot.program.set_mode(mode);
@@ -310,7 +309,6 @@ impl Core {
     /// Ends the run, unless it has ended already.
     pub(crate) fn end(&mut self, reason: EndReason) {
         self.end.get_or_insert(reason);
-        self.pump.wake();
     }
 }
 
@@ -398,7 +396,7 @@ impl Control for Core {
     fn resume(&mut self, host: HostId) -> bool {
         let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Paused) else { return false };
         slot.state = HostState::Up;
-        slot.wake();
+        self.hosts[host.0 as usize].wake(&mut self.event_queue);
         self.record_with_threads(host.0, WorldEvent::Resumed);
         self.lifecycle.push(Lifecycle::Resume(host.0));
         true
@@ -474,8 +472,8 @@ impl Control for Core {
 
     fn deliver(&mut self, host: HostId, input: Input) {
         self.finish_boot(host);
-        if let Some(slot) = self.slot(host).filter(|slot| slot.state != HostState::Down) {
-            slot.enqueue(input);
+        if let Some(slot) = self.hosts.get_mut(host.0 as usize).filter(|slot| slot.state != HostState::Down) {
+            slot.enqueue(input, &mut self.event_queue);
         }
     }
 

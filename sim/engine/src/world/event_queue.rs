@@ -55,6 +55,8 @@ pub(crate) enum Event {
         host: u32,
         incarnation: u32,
     },
+    /// A fault is near. It only makes the scheduler look at what is [left out](super::calm).
+    DetailReturns,
     /// The time that the run's observer requested with `Control::wake_at` has come.
     Alarm,
 }
@@ -89,6 +91,8 @@ impl Ord for Entry {
 /// Events by simulated time (microseconds), ties in order of scheduling.
 #[derive(Default)]
 pub(crate) struct EventQueue {
+    /// The hosts that may have a step to take now.
+    ready: Vec<u32>,
     /// The timers of hosts. They are kept apart because skipping steady state ignores and replaces them.
     deadlines: BinaryHeap<Entry>,
     /// All other events.
@@ -111,6 +115,19 @@ impl EventQueue {
                 _ => &mut self.others,
             };
             heap.push(Entry { at, sequence: self.sequence, event });
+        }
+    }
+
+    /// Adds a host to those that may have a step to take now.
+    pub(crate) fn add_ready(&mut self, host: u32) {
+        self.ready.push(host);
+    }
+
+    /// Takes one of those hosts. `choose` picks an index below its argument, if there are several.
+    pub(crate) fn take_ready(&mut self, choose: impl FnOnce(u32) -> u32) -> Option<u32> {
+        match self.ready.len() {
+            0 | 1 => self.ready.pop(),
+            count => Some(self.ready.swap_remove(choose(count as u32) as usize)),
         }
     }
 

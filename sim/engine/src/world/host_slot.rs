@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use broker::io::Input;
+use broker::time::Instant;
 use plan::trace::HostState;
 use plan::{HostId, NodeMode};
 
@@ -11,7 +12,6 @@ use super::clock::SkewedClock;
 use super::disk::SimDisk;
 use super::event_queue::{Event, EventQueue};
 use super::machine::{Machine, Program};
-use super::task_waker::TaskWaker;
 
 /// A machine's timer. Queued events cannot be cancelled, so they are validated when they fire.
 #[derive(Debug, Default)]
@@ -26,6 +26,7 @@ pub(crate) struct Timer {
 
 /// One machine with its mailbox, timer, clock and disk.
 pub(crate) struct HostSlot {
+    pub(crate) id: u32,
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
     pub(crate) is_node: bool,
@@ -53,12 +54,16 @@ pub(crate) struct HostSlot {
     /// The running node or client; `None` while the host is down or has not run its boot step.
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) mailbox: VecDeque<Input>,
-    pub(crate) waker: TaskWaker,
+    /// Whether the event queue lists it as ready.
+    pub(crate) is_listed: bool,
+    /// The time from which the lag of this reader is the real one again, after its records were batched.
+    pub(crate) detailed_at: Instant,
     pub(crate) timer: Timer,
 }
 
 impl HostSlot {
     pub(crate) fn new(
+        id: u32,
         name: String,
         program: Box<dyn Program>,
         is_node: bool,
@@ -67,6 +72,7 @@ impl HostSlot {
         disk: SimDisk,
     ) -> HostSlot {
         HostSlot {
+            id,
             name,
             threads: program.threads(),
             process: None,
@@ -85,19 +91,23 @@ impl HostSlot {
             runs_at: None,
             machine: None,
             mailbox: VecDeque::new(),
-            waker: TaskWaker::default(),
+            is_listed: false,
+            detailed_at: Instant::ZERO,
             timer: Timer::default(),
         }
     }
 
     /// Puts an input into the mailbox.
-    pub(crate) fn enqueue(&mut self, input: Input) {
+    pub(crate) fn enqueue(&mut self, input: Input, event_queue: &mut EventQueue) {
         self.mailbox.push_back(input);
-        self.wake();
+        self.wake(event_queue);
     }
 
-    pub(crate) fn wake(&mut self) {
-        self.waker.wake();
+    /// Has the scheduler look for a step of the machine.
+    pub(crate) fn wake(&mut self, event_queue: &mut EventQueue) {
+        if !std::mem::replace(&mut self.is_listed, true) {
+            event_queue.add_ready(self.id);
+        }
     }
 
     /// Returns whether the machine has a step to take now.
@@ -106,7 +116,7 @@ impl HostSlot {
     }
 
     /// Takes the next input. `TimerDue` is skipped if the machine has postponed its deadline meanwhile.
-    pub(crate) fn next_input(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) -> Option<Input> {
+    pub(crate) fn next_input(&mut self, now: u64, event_queue: &mut EventQueue) -> Option<Input> {
         loop {
             let input = self.mailbox.pop_front()?;
             if !matches!(input, Input::TimerDue) {
@@ -116,19 +126,19 @@ impl HostSlot {
             if self.timer.deadline.is_some_and(|deadline| deadline <= now) {
                 return Some(input);
             }
-            self.arm(host, event_queue);
+            self.arm(event_queue);
         }
     }
 
     /// Reads the machine's next deadline and arms its timer.
-    pub(crate) fn update_deadline(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
+    pub(crate) fn update_deadline(&mut self, now: u64, event_queue: &mut EventQueue) {
         let deadline = self.machine.as_ref().and_then(|machine| machine.next_deadline());
         self.timer.deadline = deadline.and_then(|at| self.clock.to_world_time(at)).map(|at| at.max(now));
-        self.arm(host, event_queue);
+        self.arm(event_queue);
     }
 
     /// Handles a timer event from the queue.
-    pub(crate) fn on_timer(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
+    pub(crate) fn on_timer(&mut self, now: u64, event_queue: &mut EventQueue) {
         if self.timer.armed.is_some_and(|armed| armed <= now) {
             self.timer.armed = None;
         }
@@ -137,17 +147,17 @@ impl HostSlot {
         }
         if self.timer.deadline.is_some_and(|deadline| deadline <= now) {
             self.timer.is_queued = true;
-            self.enqueue(Input::TimerDue);
+            self.enqueue(Input::TimerDue, event_queue);
         } else {
-            self.arm(host, event_queue);
+            self.arm(event_queue);
         }
     }
 
-    fn arm(&mut self, host: u32, event_queue: &mut EventQueue) {
+    fn arm(&mut self, event_queue: &mut EventQueue) {
         let Some(deadline) = self.timer.deadline else { return };
         if !self.timer.is_queued && self.timer.armed.is_none_or(|armed| deadline < armed) {
             self.timer.armed = Some(deadline);
-            event_queue.schedule(deadline, Event::Deadline { host, incarnation: self.incarnation });
+            event_queue.schedule(deadline, Event::Deadline { host: self.id, incarnation: self.incarnation });
         }
     }
 }

@@ -37,10 +37,20 @@ pub trait Machine: Send {
         idle.prevent_if(true);
     }
 
-    /// Makes a producer send the records of this period together at its end, with their own timestamps. It replaces the
-    /// last period, whose records are sent at once. A broker only takes note of it. Returns whether the machine holds records now.
-    fn hold_records(&mut self, _period: Range<Instant>, _leaders: &Leaders) -> bool {
+    /// Returns whether a client knows these leaders, and waits for nothing that larger batches would postpone.
+    fn is_steady(&self, _now: Instant, _leaders: &Leaders) -> bool {
         false
+    }
+
+    /// Makes a producer send the records of this period together at its end, with their own timestamps. It replaces the
+    /// last period, whose records are sent at once. Returns whether the machine has records left to send.
+    fn hold_records(&mut self, _period: Range<Instant>) -> bool {
+        false
+    }
+
+    /// Returns the Kafka node that the machine is, to tell it what the simulation leaves out.
+    fn as_node_mut(&mut self) -> Option<&mut broker::Node> {
+        None
     }
 
     /// Returns the Kafka node that the machine is, to read its metrics.

@@ -1,5 +1,4 @@
-//! The simulated world: network, disks and clocks, and the faults that can be injected into them. madsim
-//! provides scheduling, virtual time and node lifecycle; the rest is implemented here.
+//! The simulated world: network, disks and clocks, and the faults that can be injected into them.
 //!
 //! | file | contents |
 //! |---|---|
@@ -13,12 +12,12 @@
 //! | `disk/` | `SimDisk`: page cache, syncs, power loss |
 //! | `clock.rs` | `NodeClock`: offset and drift |
 //! | `latency.rs` | [`LatencyDist`]: latency distributions, integers only |
-//! | `skip.rs` | skips steady state, and batches the records of steady load |
+//! | `calm.rs` | batches the records of calm topics, and lets idle fetches sleep |
+//! | `skip.rs` | skips the time of steady state |
 //! | `metrics/` | samples Kafka's metrics on request |
 //! | `panics.rs` | converts panics of machines to values |
-//! | `task_waker.rs` | `TaskWaker`: wakes the task of a machine or of the event queue |
-//! | `plugin.rs` | the world as a madsim plugin |
 
+mod calm;
 mod clock;
 mod cluster_control;
 mod control;
@@ -31,11 +30,10 @@ mod machine;
 mod metrics;
 mod net;
 pub(crate) mod panics;
-pub(crate) mod plugin;
 mod skip;
 mod spec;
-mod task_waker;
 
+pub use self::calm::{CalmLoad, Leaders};
 pub use self::cluster_control::ClusterControl;
 pub use self::control::{
     Control, DiskImpairment, EffectId, ErrorRule, InFlightMessage, Intercept, InterceptAction, LinkEffect,
@@ -51,4 +49,4 @@ pub use self::spec::{
 pub use metrics::{FetchLag, SAMPLE_INTERVAL, SampledMetrics, ScrapeTarget};
 pub use net::Traffic;
 pub use plan::trace::HostState;
-pub use skip::{Leaders, SkipWindow};
+pub use skip::SkipWindow;

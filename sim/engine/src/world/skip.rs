@@ -4,20 +4,16 @@
 //! or event is the next real work, and the idle timers are resumed so that they fire after it. No clock is
 //! changed: the scheduler simply finds nothing to do until then.
 //!
-//! Under steady load, there is no such time. The producers are then made to hold their records, and to send those of
-//! an interval together. That leaves a quiet cluster between two batches.
+//! Under steady load, there is such a time only between two [batches](super::calm).
 //!
 //! Differs from Kafka: the metadata log lacks the no-op records of skipped quiet periods. Its offsets are
 //! lower, and it has fewer snapshots and segments.
 
 use broker::IdleTimers;
-use broker::collections::{VecMap, sort};
-use broker::ids::{NodeId, TopicPartition};
+use broker::collections::sort;
 use broker::time::{Duration, Instant};
-use plan::Batching;
-use plan::trace::{EventData, HostState, WorldEvent};
+use plan::trace::HostState;
 
-use super::Observer;
 use super::core::Core;
 use super::host_slot::HostSlot;
 
@@ -28,11 +24,6 @@ const MIN_REPORT_US: u64 = 1_000_000;
 /// The first and the longest wait after an attempt that failed, in microseconds. The wait doubles, and then
 /// starts again: a constant wait could meet the same phase of a periodic task every time.
 const BACKOFF_US: (u64, u64) = (1_000, 256_000);
-/// The time between two attempts to batch records, and the shortest period that is worth it.
-const BATCHING_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The leader of each partition of the scenario's topics.
-pub type Leaders = VecMap<TopicPartition, NodeId>;
 
 /// The period in which the observer of a run allows skipping.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,13 +32,19 @@ pub struct SkipWindow {
     pub quiet_since: Instant,
     /// The time of the next fault or change of phase.
     pub end: Instant,
-    /// How records may be batched in this period, if at all.
-    pub batching: Option<Batching>,
+    /// Whether the period is long enough to skip time in. A short one only has its [calm](super::calm) work left out.
+    pub is_long: bool,
+    /// Whether any fault can still be injected. Otherwise only heals and changes of phase follow.
+    pub has_faults_ahead: bool,
+    /// The longest wait of a fetch that has nothing to return.
+    pub longest_fetch_wait: Duration,
+    /// How often a load has ceased to be calm in this period.
+    pub disturbances: u64,
 }
 
 impl SkipWindow {
     /// How long before its end skipping stops, so that a fault can meet heartbeats and records in flight.
-    const LEAD_TIME: Duration = Duration::from_secs(2);
+    pub(super) const LEAD_TIME: Duration = Duration::from_secs(2);
 
     /// Returns the time up to which steady state may be skipped.
     pub fn until(&self) -> Instant {
@@ -70,12 +67,6 @@ pub(crate) struct Skipper {
     /// The idle timers of the first attempt in this quiet period that are still set. Nothing is skipped until each
     /// has fired or been renewed: a timeout that is not renewed, such as the session of a dead member, must expire.
     unchanged: Vec<HostTimer>,
-    /// The window in which the producers were last made to hold their records, and the time at which they send them.
-    held: Option<(SkipWindow, Instant)>,
-    /// The earliest time of the next attempt to batch records.
-    pub(crate) next_batching: Instant,
-    /// The time from which the batched records are committed.
-    pub(super) detailed_at: Instant,
 }
 
 /// A host, and the time of one of its timers by its own clock.
@@ -87,8 +78,6 @@ struct Survey {
     next_work: u64,
     /// The suspended timers, if they were asked for.
     timers: Vec<HostTimer>,
-    /// The time of the next timer that ends steady state, if it was asked for.
-    next_change: Instant,
     is_busy: bool,
 }
 
@@ -136,14 +125,14 @@ impl Core {
     pub(crate) fn skip_steady_state(&mut self, window: SkipWindow) {
         let now = self.now;
         let limit = self.event_queue.next_except_deadlines().unwrap_or(u64::MAX).min(window.until().0);
-        // This is called after every step. A message is nearly always in flight, so test that before visiting the hosts.
-        if limit < now + MIN_SKIP_US || self.hosts.iter().any(HostSlot::is_ready) {
+        // This is called whenever no host is ready. A message is nearly always in flight, so test that before visiting them.
+        if limit < now + MIN_SKIP_US {
             return;
         }
         if !self.is_fault_free() || !self.net.is_quiet(&self.hosts) {
             return self.skipper.back_off(now);
         }
-        let Survey { next_work, timers, is_busy, .. } = self.suspend_idle_timers(window, false);
+        let Survey { next_work, timers, is_busy } = self.suspend_idle_timers(window);
         let end = next_work.min(limit);
         if !is_busy {
             self.skipper.compare(window.quiet_since, timers);
@@ -161,81 +150,22 @@ impl Core {
         }
     }
 
-    /// Makes the producers hold their records for the next interval, if the load is steady. While they do, it must be called
-    /// after every step, to let them send at once if anything happens.
-    pub(crate) fn batch_records(&mut self, observer: &mut dyn Observer) {
-        let now = Instant(self.now);
-        let window = observer.skip_window();
-        if let Some((held_in, until)) = self.skipper.held.take() {
-            if now < until && window == Some(held_in) {
-                self.skipper.held = Some((held_in, until));
-                return;
-            } else if now < until {
-                self.hold_records(now, held_in, &Leaders::new());
-            }
-        }
-        self.skipper.next_batching = now + BATCHING_INTERVAL;
-        let Some(window @ SkipWindow { batching: Some(batching), .. }) = window else { return };
-        let Some(leaders) = observer.steady_leaders() else { return };
-        let Survey { timers, next_change, is_busy, .. } = self.suspend_idle_timers(window, true);
-        self.resume_idle_timers(self.now);
-        if is_busy || !self.is_fault_free() {
-            return;
-        }
-        self.skipper.compare(window.quiet_since, timers);
-        let last = SkipWindow { end: window.end.min(next_change), ..window }
-            .until()
-            .saturating_sub(batching.recovery_time);
-        let until = last.min(now + batching.interval);
-        if self.skipper.is_confirmed(window.quiet_since)
-            && now >= window.quiet_since + batching.commit_time
-            && until >= now + BATCHING_INTERVAL
-            && self.hold_records(until, window, &leaders)
-        {
-            self.skipper.held = Some((window, until));
-            self.skipper.next_batching = now;
-        }
-    }
-
-    /// Makes the producers hold their records until this time. Returns whether any does.
-    fn hold_records(&mut self, until: Instant, window: SkipWindow, leaders: &Leaders) -> bool {
-        let mut is_held = false;
-        for (slot, host) in self.hosts.iter_mut().zip(0..) {
-            let period = slot.clock.read(self.now)..slot.clock.read(until.0);
-            if slot.machine.as_mut().is_some_and(|machine| machine.hold_records(period, leaders)) {
-                slot.update_deadline(host, self.now, &mut self.event_queue);
-                is_held = true;
-            }
-        }
-        if is_held && let Some(batching) = window.batching {
-            self.skipper.detailed_at = until + batching.commit_time;
-            let event = WorldEvent::RecordsBatched { until, detailed_at: self.skipper.detailed_at };
-            self.events.push((None, EventData::World(event)));
-        }
-        is_held
-    }
-
     /// Returns whether no fault affects heartbeats or records, apart from a crash.
-    fn is_fault_free(&self) -> bool {
+    pub(super) fn is_fault_free(&self) -> bool {
         let is_healthy = |host: &HostSlot| {
             host.state != HostState::Paused && !host.clock.has_fault() && !host.disk.has_fault()
         };
         !self.net.has_fault() && self.hosts.iter().all(is_healthy)
     }
 
-    fn suspend_idle_timers(&mut self, window: SkipWindow, lists_changes: bool) -> Survey {
+    fn suspend_idle_timers(&mut self, window: SkipWindow) -> Survey {
         let lists_timers = !self.skipper.is_confirmed(window.quiet_since);
-        let mut survey =
-            Survey { next_work: u64::MAX, timers: Vec::new(), next_change: Instant::NEVER, is_busy: false };
+        let mut survey = Survey { next_work: u64::MAX, timers: Vec::new(), is_busy: false };
         for (host, HostSlot { machine, clock, .. }) in self.hosts.iter_mut().enumerate() {
             let Some(machine) = machine else { continue };
             let mut idle = IdleTimers::suspend(clock.read(self.now));
             idle.suspended = lists_timers.then(Vec::new);
-            idle.next_change = lists_changes.then_some(Instant::NEVER);
             machine.idle_timers(&mut idle);
-            let change =
-                idle.next_change.filter(|at| *at < Instant::NEVER).and_then(|at| clock.to_world_time(at));
-            survey.next_change = survey.next_change.min(change.map_or(Instant::NEVER, Instant));
             let work = machine.next_deadline().and_then(|at| clock.to_world_time(at));
             survey.next_work = survey.next_work.min(work.unwrap_or(u64::MAX));
             survey.timers.extend(idle.suspended.iter().flatten().map(|at| (host, *at)));
@@ -257,7 +187,7 @@ impl Core {
             if is_skip {
                 slot.disk.start_packing();
                 slot.timer = Default::default();
-                slot.update_deadline(host, self.now, &mut self.event_queue);
+                slot.update_deadline(self.now, &mut self.event_queue);
                 for id in &idle.connections {
                     self.net.keep_in_use(host, *id, end - self.now);
                 }

@@ -1,16 +1,14 @@
 //! Plans the producers, the consumers and the members of consumer groups.
 
-use scenarios::model::{CommitPoint, ConfigMap, Consumer, Group, Producer, Scenario};
+use scenarios::model::{CommitPoint, Consumer, Group, Producer, Scenario};
 
-use super::{adds_partitions, parse_configs};
+use super::parse_configs;
+use super::verifiers::add_verifiers;
 use crate::application::{PlannedTransactions, ProducerExit, processing};
 use crate::config::{Configs, ProducerConfig};
 use crate::sample::sample_value;
 use crate::seed::Seed;
 use crate::{HostId, HostKind, PlanError, PlannedConsumer, PlannedHost, PlannedMember, PlannedProducer};
-
-/// The metadata age of the verifying consumers that the plan adds, if partitions are added. Source: ours.
-const VERIFIER_MAX_AGE_MS: u64 = 1_000;
 
 pub(crate) fn push_client(hosts: &mut Vec<PlannedHost>, name: String) -> HostId {
     let kind = HostKind::Client { name: name.clone() };
@@ -114,6 +112,7 @@ pub(super) fn consumers(
     scenario: &Scenario,
     tables: &[Consumer],
     seed: Seed,
+    producers: &[PlannedProducer],
     hosts: &mut Vec<PlannedHost>,
 ) -> Result<Vec<PlannedConsumer>, PlanError> {
     let mut all = Vec::new();
@@ -132,40 +131,7 @@ pub(super) fn consumers(
             });
         }
     }
-    let has_dead_letters =
-        |topic: &str| scenario.share_groups.iter().any(|group| group.dead_letter_topic() == Some(topic));
-    for topic in scenario.topics.iter().filter(|topic| !has_dead_letters(&topic.name)) {
-        let is_transactional = scenario.transforms.iter().any(|transform| transform.to == topic.name)
-            || scenario.producers.iter().any(|producer| {
-                producer.topic == topic.name && producer.config.contains_key("transactional.id")
-            });
-        // `exactly-once` needs a consumer that receives all committed output.
-        let sees_all = |consumer: &PlannedConsumer| {
-            let has = |name: &str, value: &str| consumer.config.get(name).is_some_and(|set| set == value);
-            consumer.partitions.is_none()
-                && has("isolation.level", "read_committed")
-                && has("auto.offset.reset", "earliest")
-        };
-        let is_read = all
-            .iter()
-            .any(|consumer| consumer.topic == topic.name && (!is_transactional || sees_all(consumer)));
-        if !is_read {
-            let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
-            if adds_partitions(scenario) {
-                config.insert("metadata.max.age.ms".to_owned(), VERIFIER_MAX_AGE_MS.to_string());
-            }
-            if is_transactional || scenario.stream_topics.contains_key(&topic.name) {
-                config.insert("isolation.level".to_string(), "read_committed".to_string());
-            }
-            all.push(PlannedConsumer {
-                host: push_client(hosts, format!("verifier-{}", topic.name)),
-                topic: topic.name.clone(),
-                partitions: None,
-                config: parse_configs("verifier", config)?,
-                is_verifier: true,
-            });
-        }
-    }
+    add_verifiers(scenario, producers, &mut all, hosts)?;
     Ok(all)
 }
 

@@ -6,11 +6,13 @@
 //! |---|---|
 //! | `nodes.rs` | brokers and controllers |
 //! | `clients.rs` | producers, consumers and consumer groups |
+//! | `verifiers.rs` | the consumers that the simulator adds |
 //! | `faults.rs` | phases and scripted faults |
 
 mod clients;
 mod faults;
 mod nodes;
+mod verifiers;
 
 use std::collections::BTreeMap;
 
@@ -151,7 +153,7 @@ impl Plan {
         let mut topics = topics(topic_tables, cluster.first_broker_id, brokers, seed)?;
         let setup = push_client(&mut hosts, "setup".into());
         let producers = producers(scenario, producer_tables, seed, first_producer, &mut hosts)?;
-        let consumers = consumers(scenario, consumer_tables, seed, &mut hosts)?;
+        let consumers = consumers(scenario, consumer_tables, seed, &producers, &mut hosts)?;
         let mut members = members(scenario, groups, seed, &producers, &mut hosts)?;
         members.extend(transforms(scenario, transform_tables, seed, &producers, &mut hosts)?);
         let mut threads = BTreeMap::new();

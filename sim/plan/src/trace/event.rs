@@ -179,9 +179,9 @@ pub enum WorldEvent {
     GroupMoved { group: String },
     /// A coordinator's error has reached the client.
     ErrorReceived(CoordinatorError),
-    /// Under steady load, the producers hold their records and send them together at `until`. Latency and lag are
-    /// not measured before `detailed_at`. Both replace the times of an earlier event.
-    RecordsBatched { until: Instant, detailed_at: Instant },
+    /// Under steady load, the producers of these topics hold their records and send them together at `until`. The lag of
+    /// their readers is not measured before `detailed_at`. Both replace the times of an earlier event.
+    RecordsBatched { topics: Vec<Arc<str>>, until: Instant, detailed_at: Instant },
     /// A failover is about to start the members of this group on this cluster.
     GroupArrived { group: String },
 }

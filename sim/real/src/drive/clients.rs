@@ -314,7 +314,7 @@ impl Client {
                 }
                 Effect::Close { connection } => _ = self.connections.remove(&connection),
                 Effect::Halt { reason } => self.end_process(StopKind::Halt { reason }),
-                Effect::Observe(_) => {}
+                Effect::Observe(_) | Effect::AwaitFetch { .. } => {}
             }
         }
     }

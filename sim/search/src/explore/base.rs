@@ -1,7 +1,7 @@
 //! The base scenario of a search: a scenario's cluster and clients without its own faults.
 
 use plan::seed::Seed;
-use plan::{Batching, Plan, PlanError};
+use plan::{Plan, PlanError};
 use scenarios::model::{
     Bound, Compare, Condition, Fault, FaultAction, Measure, Micros, Operand, Operation, PhaseEnd, PhaseKind,
     Scenario, Trigger,
@@ -148,9 +148,8 @@ impl BaseScenario {
     /// Returns a scenario file that injects these faults and heals everything after `length`.
     pub fn file(&self, name: &str, faults: &str, length: Micros) -> String {
         // A search skips nothing, because it may add a fault at any event.
-        let no_skipping = if is_long(length) { "skip_steady_state = false\n" } else { "" };
         format!(
-            "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{no_skipping}{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[[phase]]\nname = \"settle\"\nheal = \"all\"\n\n[expect]\nunfired = \"accepted\"\n{}",
+            "name = \"{}/{name}\"\ntime_limit = \"1h\"\nskip_steady_state = false\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[[phase]]\nname = \"settle\"\nheal = \"all\"\n\n[expect]\nunfired = \"accepted\"\n{}",
             self.name, self.text, self.limits
         )
     }
@@ -163,16 +162,11 @@ impl BaseScenario {
         if let Some(run) = run {
             run.end = PhaseEnd::For { length: length.unwrap_or(UNBOUNDED) };
         }
-        scenario.skip_steady_state = length.is_some_and(|length| !is_long(length));
+        scenario.skip_steady_state = false;
         let mut plan = Plan::from_scenario(&scenario, &self.digest, seed)?;
         let every = LANGUAGE.checks.iter();
         plan.checks.levels =
             every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();
         Ok(plan)
     }
-}
-
-/// Returns whether a run phase of this length could have steady state to skip.
-fn is_long(length: Micros) -> bool {
-    u128::from(length.0) >= Batching::MIN_STEADY_TIME.as_micros()
 }

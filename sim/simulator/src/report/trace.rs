@@ -144,11 +144,12 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::ErrorReceived(CoordinatorError { broker, api, error, .. }) => {
             return (Debug, format!("{} answers {api:?} with {error}", plan.host_name(*broker)));
         }
-        WorldEvent::RecordsBatched { until, .. } => {
+        WorldEvent::RecordsBatched { topics, until, .. } => {
             return (
                 Debug,
                 format!(
-                    "steady load: producers hold their records until {}",
+                    "steady load: the producers of {} hold their records until {}",
+                    topics.join(", "),
                     reports::time::seconds(until.0)
                 ),
             );

@@ -248,8 +248,10 @@ impl Model {
             self.recent_events.end_startup();
             self.record_evidence(event, None, format!("{description} ({id})"));
         }
-        if let WorldEvent::RecordsBatched { detailed_at, .. } = data {
-            self.detailed_at = *detailed_at;
+        if let WorldEvent::RecordsBatched { topics, detailed_at, .. } = data {
+            for topic in topics {
+                self.detailed_at.insert(topic.clone(), *detailed_at);
+            }
         }
         let Some(id) = host else { return };
         self.track_dropped_connections(id, data);

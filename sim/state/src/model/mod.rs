@@ -6,6 +6,7 @@
 //! length, as the event itself does).
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
@@ -137,8 +138,8 @@ pub struct Model {
     external: external::ExternalModel,
     /// The time of the last event.
     now: Instant,
-    /// The time from which the records that were batched under steady load are committed.
-    detailed_at: Instant,
+    /// For each topic, the time from which the records that were batched under steady load are committed.
+    detailed_at: VecMap<Arc<str>, Instant>,
     recent_events: evidence::RecentEvents,
     /// Whether the settle phase has begun.
     is_settling: bool,
@@ -181,7 +182,7 @@ impl Model {
             migration: Default::default(),
             external: Default::default(),
             now: Instant::ZERO,
-            detailed_at: Instant::ZERO,
+            detailed_at: VecMap::new(),
             recent_events: Default::default(),
             is_settling: false,
             has_inherited_logs: false,
@@ -342,9 +343,9 @@ impl Model {
         log.replica(self.leader_of(log)?)?.first_unstable_offset
     }
 
-    /// Returns whether records are batched under steady load, so that a reader's lag is not the real one.
-    pub fn is_batched(&self) -> bool {
-        self.now < self.detailed_at
+    /// Returns whether a topic's records are batched under steady load, so that a reader's lag is not the real one.
+    pub fn is_batched(&self, topic: &str) -> bool {
+        self.detailed_at.get(topic).is_some_and(|at| self.now < *at)
     }
 
     /// Returns whether the settle phase has begun.

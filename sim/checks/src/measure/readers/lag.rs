@@ -65,7 +65,7 @@ impl GroupLag {
         partition.update(log);
         partition.summed = partition.records.saturating_sub(partition.finished_ahead);
         self.records += partition.summed;
-        if !model.is_batched() {
+        if !model.is_batched(&log.id.partition.topic) {
             self.measured = self.records;
         }
         if self.measured > self.max.records {

@@ -2,13 +2,33 @@
 
 use std::io::BufRead;
 
+use broker::time::Duration;
 use plan::Plan;
 use reports::page::Recording;
-use run::Until;
+use run::{RunOptions, RunSetup, Until, simulate};
 
 use crate::commands::Failure;
 use crate::commands::support::screen::Screen;
-use crate::commands::support::until;
+use crate::commands::support::{page, until};
+
+/// Runs a plan only as far as `at`, and prints the state of each cluster there.
+pub fn simulate_and_print(plan: &Plan, at: Until, screen: &Screen) -> Result<(), Failure> {
+    let until = match at {
+        // The state includes every step of that instant.
+        Until::Time(time) => Until::Time(time + Duration::from_micros(1)),
+        event => event,
+    };
+    let options = RunOptions { until: Some(until), trace_until: Some(u64::MAX), ..RunOptions::default() };
+    let outcome = simulate(plan, &RunSetup::kafka(), options);
+    let recordings: Vec<_> = outcome.clusters().filter_map(page::recording).collect();
+    print_state(&recordings, plan, at, false, screen)?;
+    if outcome.stats.holds_records_at(outcome.at) {
+        screen.print(
+            "\n  - records of steady load are being held for a batch: --set skip_steady_state=false\n",
+        )?;
+    }
+    Ok(())
+}
 
 /// Prints the state of each cluster at `at`. With `steps`, reads further positions from standard input.
 pub fn print_state(

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use checks::Finding;
 use plan::Plan;
 use reports::model::{Host, Report, RunMeta};
 use reports::page::Recording;
@@ -68,8 +69,10 @@ pub struct RunResult {
     pub impact: Impact,
     /// The full report, if the caller requested it.
     pub report: Option<Report>,
-    /// The data for the HTML page, if the run has a trace.
+    /// The data for the HTML page, if the options ask for a trace.
     pub recording: Option<Recording>,
+    /// The number of the last event that the explanations of its losses and violations need; 0 without any.
+    pub explained_events: u64,
     /// The metrics, if the batch has a naming.
     pub metrics: Option<Metrics>,
     /// The changes that the report advises, if the caller requested the report.
@@ -128,12 +131,20 @@ impl Batch<'_> {
         if let Some(journal) = self.journal {
             journal.add(&entry)?;
         }
-        let recording = if keeps_report { page::recording(&outcome) } else { None };
+        let is_recorded = keeps_report && self.options.trace_until.is_some();
+        let recording = if is_recorded { page::recording(&outcome) } else { None };
         Ok(RunResult {
             entry,
             impact: Impact::of(&report),
             report: keeps_report.then_some(report),
             recording,
+            explained_events: outcome
+                .check_results
+                .findings
+                .iter()
+                .filter_map(Finding::last_event)
+                .max()
+                .unwrap_or(0),
             metrics: self.naming.map(|naming| Metrics::of(&outcome, naming)),
             suggestions: if keeps_report { suggestions } else { Vec::new() },
         })

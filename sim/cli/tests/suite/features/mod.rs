@@ -2,6 +2,7 @@
 
 mod advice;
 mod bootstrap;
+mod calm;
 mod delays;
 mod durability;
 mod fencing;

@@ -216,7 +216,7 @@ fn the_pings_of_zookeeper_do_not_prevent_batching() {
 fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
     let (periods, records) = batched(&loaded("crash = 'leader(t/0)'"));
     assert!(
-        matches!(periods[..], [Range { start: ..20, end: 172 }]) && records > 100,
+        matches!(periods[..], [Range { start: ..20, end: 172 }, ..]) && records > 100,
         "{periods:?} {records}"
     );
     let (periods, _) = batched(&loaded("crash = { target = 'leader(t/0)', mode = 'power' }"));
@@ -226,7 +226,7 @@ fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
         + "\ntiming = 'regular'\nbroker.config.leader.imbalance.check.interval.seconds = 100";
     let (periods, _) = batched(&text);
     assert!(
-        matches!(periods[..], [Range { end: 92..=93, .. }, Range { start: 101.., end: 196.. }]),
+        matches!(periods[..], [Range { end: 93..=94, .. }, Range { start: 101.., .. }, ..]),
         "{periods:?}"
     );
 }

@@ -191,7 +191,7 @@ fn injected_nondeterminism_is_detected_at_its_first_event() {
 fn a_late_divergence_is_found_behind_the_checkpoints_that_agree() {
     let overrides = Overrides { variant: Some("control".to_owned()), ..Overrides::default() };
     let parsed = scenario("museum/R06-no-maximal-isr.toml", &overrides);
-    let plan = planned_runs(&parsed, [1]).remove(0).plan;
+    let plan = Plan { simulates_steady_state: true, ..planned_runs(&parsed, [1]).remove(0).plan };
     let whole = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
     let checkpoint = whole.checkpoints.first().expect("the run is longer than one interval");
     let at = checkpoint.at + Duration::from_secs(1);

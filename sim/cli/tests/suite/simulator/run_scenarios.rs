@@ -40,6 +40,8 @@ fn a_museum_scenario_is_explained_by_the_same_run_and_proves_nothing_without_its
         explained.check_results.findings.iter().any(|finding| finding.result == CheckResult::Violated);
     assert_eq!(is_violated, explained.trace.is_some());
     assert_eq!(explained.warnings, [""; 0]);
+    let options = RunOptions { likely_explained: Some(u64::MAX), ..RunOptions::default() };
+    assert_eq!(simulate_and_explain(&plan, &RunSetup::kafka(), options).trace, explained.trace);
     let inert =
         simulate(&plan, &RunSetup::kafka(), RunOptions { inert_faults: true, ..RunOptions::default() });
     assert_eq!(inert.conclusion.verdict, Verdict::Inconclusive, "{:#?}", inert.conclusion);

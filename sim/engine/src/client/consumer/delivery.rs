@@ -7,6 +7,7 @@ use broker::wire::ClientError;
 use plan::history::HistoryEvent;
 
 use super::fetcher::Consumer;
+use super::position::Position;
 use super::reader::read;
 use crate::host::Outputs;
 
@@ -98,7 +99,7 @@ impl Consumer {
 
     /// Returns whether all records up to the partition's last known end offset have been delivered.
     pub fn is_at_end(&self, number: i32) -> bool {
-        self.positions.get(&number).is_some_and(|position| (0..=position.offset).contains(&position.end))
+        self.positions.get(&number).is_some_and(Position::is_at_end)
     }
 
     /// Delivers at most `limit` records of a partition. The rest of the fetched data is kept for the next

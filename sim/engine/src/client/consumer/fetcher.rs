@@ -30,6 +30,7 @@ use super::position::{Leader, Position, Stage};
 use crate::client::cluster::{ClusterClient, ClusterSettings};
 use crate::client::network::NetworkSettings;
 use crate::host::Outputs;
+use crate::world::Leaders;
 
 /// `ListOffsetsRequest.EARLIEST_TIMESTAMP`.
 const EARLIEST: i64 = -2;
@@ -257,7 +258,17 @@ impl Consumer {
         if !self.is_polled || self.library.is_librdkafka() {
             self.send_fetches(now, out);
         }
+        self.await_fetches(false, out);
         self.cluster.refresh(now, out);
+    }
+
+    /// Returns whether the consumer knows these leaders of its partitions.
+    pub fn follows(&self, leaders: &Leaders) -> bool {
+        self.positions.keys().all(|number| {
+            let partition = self.topic_partition(*number);
+            self.cluster.metadata().leader(&partition).map(|(node, _)| node)
+                == leaders.get(&partition).copied()
+        })
     }
 
     /// Puts off the requests for the positions of these partitions.

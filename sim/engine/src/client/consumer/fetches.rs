@@ -18,6 +18,8 @@ pub(super) struct NodeFetchState {
     pub session: FetchSessionHandler,
     /// Whether a fetch is in flight; there is at most one.
     pub is_fetching: bool,
+    /// Whether that fetch is known to need its response on time.
+    is_awaited: bool,
     /// The topic id and position last requested for each partition in the session.
     pub requested: VecMap<i32, (TopicId, RequestedPosition)>,
     /// Partitions that were added or updated and have not appeared in a response since.
@@ -106,6 +108,11 @@ impl Consumer {
                 .with_isolation_level(i8::from(self.config.is_read_committed))
                 .with_rack_id(StrBytes::from_string(self.config.client_rack.clone()));
             fetch_state.is_fetching = true;
+            let is_behind =
+                |number: &i32| self.positions.get(number).is_none_or(|position| !position.is_at_end());
+            // An empty response tells the consumer that it has reached the end.
+            let is_awaited = fetch_state.awaiting_response.iter().any(is_behind);
+            fetch_state.is_awaited = is_awaited;
             let request = fetch_state.session.build_request(request);
             self.cluster.send_with_timeout(
                 self.config.fetch_timeout(),
@@ -115,6 +122,21 @@ impl Consumer {
                 now,
                 out,
             );
+            if is_awaited {
+                self.cluster.await_fetch(node, out);
+            }
+        }
+    }
+
+    /// Keeps the fetches in flight from sleeping that will not be repeated unchanged: those whose partitions have changed,
+    /// or all if the Java client's application is processing records instead of polling.
+    pub fn await_fetches(&mut self, is_processing: bool, out: &mut Outputs) {
+        let is_last = is_processing && !self.library.is_librdkafka();
+        for (node, state) in self.fetch_states.iter_mut() {
+            if state.is_fetching && !state.is_awaited && (is_last || !state.changed.is_empty()) {
+                state.is_awaited = true;
+                self.cluster.await_fetch(*node, out);
+            }
         }
     }
 

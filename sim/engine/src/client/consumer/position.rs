@@ -59,6 +59,11 @@ pub(super) struct Position {
 }
 
 impl Position {
+    /// Returns whether all records up to the last known end offset have been delivered.
+    pub(super) fn is_at_end(&self) -> bool {
+        (0..=self.offset).contains(&self.end)
+    }
+
     pub(super) fn new(stage: Stage) -> Self {
         Position {
             stage,

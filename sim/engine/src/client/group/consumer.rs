@@ -25,6 +25,7 @@ use crate::client::cluster::ClientResponse;
 use crate::client::consumer::{Consumer, Polled};
 use crate::client::reactions::exit;
 use crate::host::Outputs;
+use crate::world::Leaders;
 
 /// How long [`GroupConsumer::close`] may take (`DEFAULT_CLOSE_TIMEOUT_MS`), unless `request.timeout.ms` is shorter.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -351,6 +352,23 @@ impl GroupConsumer {
         self.pump(now, out);
         self.readers.fetch(now, out);
         polled
+    }
+
+    /// Keeps the fetches in flight from sleeping, if the application has begun to process records at `now`. Call it at the
+    /// end of a step.
+    pub fn await_fetches(&mut self, now: Instant, out: &mut Outputs) {
+        if self.busy_since == Some(now) {
+            self.readers.await_fetches(out);
+        }
+    }
+
+    /// Returns whether the member keeps its assignment, reaches its coordinator and knows these leaders.
+    pub fn is_steady(&self, now: Instant, leaders: &Leaders) -> bool {
+        let is_staying =
+            self.membership.stage == Stage::Stable && !self.membership.must_join && !self.is_closing;
+        is_staying
+            && self.coordinator.is_answered(now)
+            && self.readers.all().all(|reader| reader.follows(leaders))
     }
 
     /// Returns the exception that a poll without records throws.

@@ -172,6 +172,11 @@ impl Coordinator {
         self.node.is_some()
     }
 
+    /// Returns whether the coordinator is known, and no request has waited for longer than in a healthy cluster.
+    pub fn is_answered(&self, now: Instant) -> bool {
+        self.is_known() && self.cluster.is_answered(now)
+    }
+
     /// Returns the number of coordinator discoveries so far. State sent to one coordinator must be sent again
     /// to the next.
     pub fn discovery_count(&self) -> u64 {

@@ -117,6 +117,13 @@ impl Readers {
         }
     }
 
+    /// Keeps the fetches in flight from sleeping, because the application is processing records.
+    pub fn await_fetches(&mut self, out: &mut Outputs) {
+        for reader in self.0.values_mut() {
+            reader.consumer.await_fetches(true, out);
+        }
+    }
+
     /// Returns when a reader next needs `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         let mut next = None;

@@ -342,6 +342,11 @@ impl Producer {
         self.cluster.metadata().leader(partition).map(|(node, _)| node)
     }
 
+    /// Returns whether no request has waited for longer than in a healthy cluster.
+    pub fn is_answered(&self, now: Instant) -> bool {
+        self.cluster.is_answered(now)
+    }
+
     /// Requests a topic's metadata ahead of the first record.
     pub fn add_topic(&mut self, topic: &Arc<str>) {
         self.cluster.add_topic(topic);

@@ -149,6 +149,7 @@ impl StreamInstance {
             match &mut effect {
                 Effect::Connect { connection, .. }
                 | Effect::Close { connection }
+                | Effect::AwaitFetch { connection }
                 | Effect::Send { connection, .. } => *connection = connection.with_tag(tag),
                 Effect::Halt { reason: ExitReason::ControlledShutdown } => {
                     has_shut_down = true;

@@ -1,103 +1,134 @@
-//! When steady state may be skipped: in a long wait of a phase, between events that are not routine.
+//! When steady state may be left out: in the waits of a phase, between events that are not routine.
 
-use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::zookeeper_client::ZooKeeperEvent;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, WorldEvent};
-use plan::{Batching, Plan, PlannedTrigger};
+use plan::{Batching, HostId, Plan, PlannedPhase, PlannedTrigger};
 use scenarios::model::{PhaseEnd, PhaseKind};
 
 use super::Director;
-use super::timeouts::{may_time_out, may_wait_for_fetch};
+use super::calm_loads::Loads;
+use super::timeouts::{longest_fetch_wait, may_time_out, may_wait_for_fetch};
 use crate::nemesis::{ClusterView, StateChanges};
-use crate::world::{Leaders, SkipWindow};
+use crate::world::{CalmLoad, SkipWindow};
+
+/// The shortest wait in which the time between two batches is skipped.
+const MIN_STEADY_TIME: Duration = Duration::from_secs(120);
 
 /// The director's state for skipping.
 #[derive(Debug, Default)]
 pub(super) struct Skipping {
-    /// The current wait, if steady state may be skipped in it.
+    /// Whether the plan allows it.
+    is_allowed: bool,
+    longest_fetch_wait: Duration,
+    loads: Loads,
+    /// The current wait, if steady state may be left out in it.
     window: Option<SkipWindow>,
-    /// The log end offsets at the last call of [`Director::steady_leaders`] in this wait.
-    ends: Option<VecMap<TopicPartition, Offset>>,
 }
 
 impl Skipping {
+    /// Creates the state for a plan.
+    pub fn new(plan: &Plan) -> Skipping {
+        if needs_every_event(plan) {
+            return Skipping::default();
+        }
+        Skipping {
+            is_allowed: true,
+            longest_fetch_wait: longest_fetch_wait(plan),
+            loads: Loads::new(plan),
+            window: None,
+        }
+    }
+
     #[inline]
-    pub fn observe(&mut self, now: Instant, data: &EventData) {
+    pub fn observe(&mut self, now: Instant, host: Option<HostId>, data: &EventData) {
         if let Some(window) = &mut self.window
             && !is_routine(data)
         {
             window.quiet_since = now;
+            window.disturbances += u64::from(self.loads.observe(now, host, data));
         }
     }
 }
 
+/// Returns whether a plan depends on events of steady state, or has clients that cannot tell whether they do.
+fn needs_every_event(plan: &Plan) -> bool {
+    let has_external_clients = plan.served.is_some() || !plan.external_hosts.is_empty();
+    let has_streams = plan.members.iter().any(|member| member.stream.is_some());
+    let has_own_loops = has_streams || !plan.share_groups.is_empty() || !plan.applications.is_empty();
+    plan.simulates_steady_state
+        || has_external_clients
+        || has_own_loops
+        || may_time_out(plan)
+        || may_wait_for_fetch(plan)
+}
+
+/// Returns whether only time ends a phase.
+fn is_timed(phase: &PlannedPhase) -> bool {
+    phase.kind != PhaseKind::Settle && !matches!(phase.end, PhaseEnd::Until { .. })
+}
+
 impl Director {
-    /// Returns the period in which steady state may be skipped, if there is one now.
+    /// Returns the period in which steady state may be left out, if there is one now.
     #[inline]
     pub fn skip_window(&self) -> Option<SkipWindow> {
         self.skipping.window
     }
 
-    /// Returns the leader of each partition, if all replicas and readers have kept up with the load since the last call,
-    /// and only time can make the next fault due.
-    pub fn steady_leaders(&mut self, view: &ClusterView) -> Option<Leaders> {
-        let ends = view
-            .expected
-            .keys()
-            .map(|partition| (partition.clone(), view.log_end(partition, None).unwrap_or(0)));
-        let earlier = self.skipping.ends.replace(ends.collect())?;
-        if !self.waits_only_for_time() || !view.is_replicated_to(&earlier) {
-            return None;
+    /// Returns the loads whose replicas and readers keep up; `None` if a fault may come at a time that is not known.
+    pub fn calm_loads(&mut self, view: &ClusterView, now: Instant) -> Option<Vec<CalmLoad>> {
+        if !self.waits_only_for_time() {
+            self.skipping.loads.disturb_all(now);
+            return (!self.has_faults_ahead()).then(Vec::new);
         }
-        if self.has_started() && !view.is_read_up_to(&earlier) {
-            return None;
-        }
-        let leader =
-            |partition: &TopicPartition| Some((partition.clone(), view.partition(partition)?.leader?));
-        earlier.keys().map(leader).collect()
+        let sync_time = Batching::sync_time(&self.plan, |fault| self.may_fire(fault));
+        Some(self.skipping.loads.calm(view, now, sync_time))
     }
 
-    /// Returns whether no fault, rolling restart or operation waits for a change of the cluster's state.
+    /// Returns whether the fault with this index can still be injected. A rolling restart has fired once, but goes on.
+    fn may_fire(&self, fault: usize) -> bool {
+        !self.triggers[fault].is_over || !self.rolling.is_empty()
+    }
+
+    /// Returns whether a fault, a migration, an operation or a restart policy can still stop a host or move a leader.
+    fn has_faults_ahead(&self) -> bool {
+        (0..self.triggers.len()).any(|fault| self.may_fire(fault))
+            || self.migration.is_busy()
+            || self.is_operator_busy()
+            || !self.supervisors.is_empty()
+    }
+
+    /// Returns whether no phase, fault, rolling restart, migration or operation waits for a change of the cluster's state.
     fn waits_only_for_time(&self) -> bool {
         let mut faults = self.plan.faults.iter().zip(&self.triggers);
-        faults.all(|(fault, trigger)| trigger.interest(fault) == StateChanges::NONE)
+        self.current().is_some_and(is_timed)
+            && faults.all(|(fault, trigger)| trigger.interest(fault) == StateChanges::NONE)
             && self.rolling.iter().all(|rolling| rolling.wake().is_some())
+            && !self.migration.is_busy()
             && !self.is_operator_busy()
     }
 
-    /// Decides whether steady state may be skipped in the wait from `now` until the next timed action.
+    /// Decides whether steady state may be left out in the wait from `now` until the next timed action.
     pub(super) fn plan_skipping(&mut self, now: Instant, end: Option<Instant>) {
-        self.skipping = Skipping { window: end.and_then(|end| self.window_until(now, end)), ends: None };
+        self.skipping.window = end.and_then(|end| self.window_until(now, end));
+        self.skipping.loads.disturb_all(now);
     }
 
     fn window_until(&self, now: Instant, end: Instant) -> Option<SkipWindow> {
-        let phase = self.current()?;
+        let phase = self.current().filter(|_| self.skipping.is_allowed && !self.awaits_node_event())?;
         let length = end - now;
-        let is_timed = phase.kind != PhaseKind::Settle && !matches!(phase.end, PhaseEnd::Until { .. });
-        // A rolling restart has fired once, but goes on.
-        let may_fire = |fault: usize| !self.triggers[fault].is_over || !self.rolling.is_empty();
-        let is_steady = is_timed && length >= Batching::MIN_STEADY_TIME;
-        let batching = if is_steady { Batching::of(&self.plan, may_fire) } else { None };
-        let is_long_run_phase = phase.kind == PhaseKind::Run && length >= Plan::MIN_QUIET_TIME;
-        let is_skippable = batching.is_some() || is_long_run_phase;
-        if !is_skippable || self.needs_every_event() {
-            return None;
-        }
-        Some(SkipWindow { quiet_since: now, end, batching })
-    }
-
-    /// Returns whether the scenario depends on events of steady state, which skipping would leave out.
-    fn needs_every_event(&self) -> bool {
-        let has_external_clients = self.plan.served.is_some() || !self.plan.external_hosts.is_empty();
-        self.awaits_node_event()
-            || self.plan.simulates_steady_state
-            || has_external_clients
-            || may_time_out(&self.plan)
-            || may_wait_for_fetch(&self.plan)
+        let is_long = phase.kind == PhaseKind::Run && length >= Plan::MIN_QUIET_TIME
+            || is_timed(phase) && !self.skipping.loads.is_empty() && length >= MIN_STEADY_TIME;
+        Some(SkipWindow {
+            quiet_since: now,
+            end,
+            is_long,
+            has_faults_ahead: self.has_faults_ahead(),
+            longest_fetch_wait: self.skipping.longest_fetch_wait,
+            disturbances: 0,
+        })
     }
 
     /// Returns whether a fault or a condition waits for a node event, which may be one of steady state.

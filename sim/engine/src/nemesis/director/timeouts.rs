@@ -14,6 +14,9 @@ const TRIPS: u32 = 4;
 /// The longest wait of a fetch whose phase does not matter. Kafka's default is 500 ms. Source: ours.
 const SHORT_FETCH_WAIT: Duration = Duration::from_secs(1);
 
+/// The longest wait of a sleeping fetch. It is below the time from which a client reports a request as unanswered.
+const LONGEST_SLEEP: Duration = Duration::from_millis(4_500);
+
 /// Returns whether records can wait for a fetch to end: because it needs more bytes, or because it is long and lacks
 /// their partition.
 pub(super) fn may_wait_for_fetch(plan: &Plan) -> bool {
@@ -23,6 +26,17 @@ pub(super) fn may_wait_for_fetch(plan: &Plan) -> bool {
     let of_consumers =
         plan.consumer_configs().map(|(_, config)| (config.fetch_min_bytes > 1, config.fetch_max_wait));
     of_followers.chain(of_consumers).any(|(needs_more, wait)| needs_more || wait > SHORT_FETCH_WAIT)
+}
+
+/// Returns for how long a fetch that has nothing to return may wait, so that no timeout is near.
+pub(super) fn longest_fetch_wait(plan: &Plan) -> Duration {
+    if !plan.keeps_idle_clients() {
+        return Duration::ZERO;
+    }
+    let nodes = plan.hosts.iter().filter(|host| host.kind.is_server());
+    let of_followers = nodes.map(|host| host.config.typed().request_timeout);
+    let of_consumers = plan.consumer_configs().map(|(_, config)| config.fetch_timeout());
+    of_followers.chain(of_consumers).map(|timeout| timeout / 2).fold(LONGEST_SLEEP, Duration::min)
 }
 
 /// Returns whether a heartbeat or a fetch can time out without a fault.

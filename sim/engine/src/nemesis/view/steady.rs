@@ -1,39 +1,35 @@
-//! Decides whether replicas and readers keep up with the load.
+//! Decides whether replicas and readers keep up with a load.
 
-use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, TopicPartition};
-use broker::trace::PartitionSnapshot;
 use plan::HostId;
-use scenarios::model::NodeState;
+use plan::trace::HostState;
 
 use super::ClusterView;
 
 impl ClusterView {
-    /// Returns whether the partitions are committed up to these offsets, accept writes, and have exactly their running
-    /// replicas in the ISR.
-    pub(in crate::nemesis) fn is_replicated_to(&self, ends: &VecMap<TopicPartition, Offset>) -> bool {
+    /// Returns the leader of a partition that accepts writes, and has exactly its running replicas in the ISR.
+    pub(in crate::nemesis) fn settled_leader(&self, partition: &TopicPartition) -> Option<NodeId> {
         let is_running =
-            |node: &NodeId| self.host_of(*node).is_some_and(|host| self.cluster.state(host).is_running());
-        let is_settled = |state: &PartitionSnapshot| {
-            state.replicas.iter().all(|node| is_running(node) == state.isr.contains(node))
-                && state.leader.is_some()
-                && state.isr.len() >= state::effective_min_isr(state)
-        };
-        self.partitions().all(is_settled)
-            && ends.iter().all(|(partition, end)| self.high_watermark(partition, None) >= Some(*end))
+            |node: &NodeId| self.host_of(*node).is_some_and(|host| self.cluster.state(host) == HostState::Up);
+        let state = self.partition(partition)?;
+        let is_settled = state.replicas.iter().all(|node| is_running(node) == state.isr.contains(node))
+            && state.isr.len() >= state::effective_min_isr(state);
+        state.leader.filter(|_| is_settled)
     }
 
-    /// Returns whether every consumer and every group runs, and has read its partitions up to these offsets.
-    pub(in crate::nemesis) fn is_read_up_to(&self, ends: &VecMap<TopicPartition, Offset>) -> bool {
-        let has_read = |reader: &HostId, partition: &TopicPartition| {
-            self.state(*reader) == NodeState::Running
-                && ends.get(partition).is_some_and(|end| self.reached_offset(*reader, partition) >= *end)
-        };
-        self.readers.iter().all(|(reader, partition)| has_read(reader, partition))
-            && self.groups.iter().all(|group| {
-                let mut subscribed =
-                    ends.keys().filter(|partition| group.subscribers.contains_key(&*partition.topic));
-                subscribed.all(|partition| group.members.iter().any(|member| has_read(member, partition)))
+    /// Returns whether a partition is committed up to `end`, and whether one host of each of these readers has read so far.
+    pub(in crate::nemesis) fn is_read_up_to<'a>(
+        &self,
+        partition: &TopicPartition,
+        end: Offset,
+        mut readers: impl Iterator<Item = &'a [HostId]>,
+    ) -> bool {
+        let has_read = |hosts: &[HostId]| {
+            self.caught_up_readers(partition).any(|(host, offset)| {
+                hosts.binary_search(host).is_ok()
+                    && (*offset >= end || self.reached_offset(*host, partition) >= end)
             })
+        };
+        self.high_watermark(partition, None) >= Some(end) && readers.all(has_read)
     }
 }

@@ -65,25 +65,35 @@ impl MetricSampler {
 
     fn sample(&mut self, core: &mut Core) {
         let now = self.next_at;
-        let is_batched = now < core.skipper.detailed_at;
         for host in (0..core.hosts.len() as u32).map(HostId) {
-            self.record(ScrapeTarget::Node(host), core.scrape_node(host, now), is_batched);
-            let lag =
-                core.hosts[host.0 as usize].machine.as_mut().and_then(|machine| machine.take_fetch_lag());
-            let scrape = match lag {
+            self.record(ScrapeTarget::Node(host), core.scrape_node(host, now), |_| false);
+            let slot = &mut core.hosts[host.0 as usize];
+            let is_batched = now < slot.detailed_at;
+            let scrape = match slot.machine.as_mut().and_then(|machine| machine.take_fetch_lag()) {
                 Some(lag) => Some(self.consumers.entry(host).or_default().scrape(lag, now, is_batched)),
                 None => self.consumers.remove(&host).and(None),
             };
-            self.record(ScrapeTarget::Client(host), scrape.filter(|_| core.can_be_scraped(host)), is_batched);
+            self.record(ScrapeTarget::Client(host), scrape.filter(|_| core.can_be_scraped(host)), |_| {
+                is_batched
+            });
         }
         for index in 0..self.exporters.len() {
             let scrape = self.exporters[index].scrape(core, now);
-            self.record(ScrapeTarget::Exporter(index), scrape, is_batched);
+            self.record(ScrapeTarget::Exporter(index), scrape, |subject| match subject {
+                Subject::GroupTopic(_, topic) => core.calm.is_batched(topic, now),
+                Subject::GroupPartition(_, partition) => core.calm.is_batched(&partition.topic, now),
+                _ => false,
+            });
         }
     }
 
-    /// Records what has changed since a target's last scrape. While records are batched, lags keep their last value.
-    fn record(&mut self, target: ScrapeTarget, scrape: Option<Scrape>, is_batched: bool) {
+    /// Records what has changed since a target's last scrape. The lag of a subject that `is_batched` keeps its last value.
+    fn record(
+        &mut self,
+        target: ScrapeTarget,
+        scrape: Option<Scrape>,
+        is_batched: impl Fn(&Subject) -> bool,
+    ) {
         if scrape.is_none() && !self.last.contains_key(&target) {
             return;
         }
@@ -91,9 +101,12 @@ impl MetricSampler {
         let mut scrape = scrape.unwrap_or_default();
         scrape.add(Metric::Up, is_up);
         let last = self.last.remove(&target).unwrap_or_default();
-        if is_batched && is_up {
-            scrape.0.retain(|(metric, ..)| metric.kind() != Kind::Lag);
-            scrape.0.extend(last.0.iter().filter(|(metric, ..)| metric.kind() == Kind::Lag).cloned());
+        if is_up {
+            let is_kept = |(metric, subject, _): &(Metric, Subject, i64)| {
+                metric.kind() == Kind::Lag && is_batched(subject)
+            };
+            scrape.0.retain(|value| !is_kept(value));
+            scrape.0.extend(last.0.iter().filter(|value| is_kept(value)).cloned());
         }
         broker::collections::sort(&mut scrape.0);
         let mut change = |(metric, subject, _): &(Metric, Subject, i64), value| {

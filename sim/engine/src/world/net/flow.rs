@@ -119,7 +119,8 @@ impl SimNet {
                     ctx.events.push((Some(HostId(source)), EventData::World(event)));
                 }
                 connection.flows[from].delivered_bytes += frame.len() as u64;
-                ctx.hosts[target as usize].enqueue(Input::FrameReceived { connection: id, frame });
+                ctx.hosts[target as usize]
+                    .enqueue(Input::FrameReceived { connection: id, frame }, ctx.event_queue);
             }
             Some(Segment::Open) => self.accept(ctx, slot),
             Some(Segment::Fin | Segment::Rst) => self.end_closed(ctx, slot, 1 - from),
@@ -140,7 +141,7 @@ impl SimNet {
             None => Input::ConnectionAccepted { connection: id, listener },
         };
         self.remember_port(host, id, slot);
-        ctx.hosts[host as usize].enqueue(input);
+        ctx.hosts[host as usize].enqueue(input, ctx.event_queue);
     }
 
     /// Handles a segment that reaches a running machine whose end of the connection is closed.

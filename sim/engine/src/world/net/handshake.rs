@@ -117,7 +117,7 @@ impl SimNet {
         }
         connection.flows[0].fifo.push_front(Segment::Open);
         let id = connection.ends[0].id;
-        ctx.hosts[opener as usize].enqueue(Input::ConnectionOpened { connection: id });
+        ctx.hosts[opener as usize].enqueue(Input::ConnectionOpened { connection: id }, ctx.event_queue);
         self.transmit(ctx, slot, 0);
         self.watch_idle(ctx, slot);
     }

@@ -77,7 +77,8 @@ impl SimNet {
             let host = end.host;
             let id = end.id;
             self.close(ctx, host, id);
-            ctx.hosts[host as usize].enqueue(broker::io::Input::ConnectionClosed { connection: id });
+            ctx.hosts[host as usize]
+                .enqueue(broker::io::Input::ConnectionClosed { connection: id }, ctx.event_queue);
         } else if closes(BROKER) {
             let notifies_client = !connection.idle.is_dropped;
             self.end_closed(ctx, slot, BROKER);

@@ -141,6 +141,13 @@ impl SimNet {
         }
     }
 
+    /// Returns the machine that has accepted an open outgoing connection, and its id there.
+    pub(crate) fn acceptor(&self, host: u32, id: ConnectionId) -> Option<(u32, ConnectionId)> {
+        let connection = &self.connections[self.find(host, id)? as usize];
+        let end = &connection.ends[1];
+        (connection.phase == Phase::Established && end.state == EndState::Open).then_some((end.host, end.id))
+    }
+
     /// Closes a machine's connection. The peer is notified after all data sent before.
     pub(crate) fn close(&mut self, ctx: &mut NetContext<'_>, host: u32, id: ConnectionId) {
         let Some(slot) = self.find(host, id) else { return };
@@ -250,7 +257,7 @@ impl SimNet {
         connection.ends[end].state = EndState::Closed;
         if state == EndState::Open {
             self.forget_port(host, id);
-            ctx.hosts[host as usize].enqueue(Input::ConnectionClosed { connection: id });
+            ctx.hosts[host as usize].enqueue(Input::ConnectionClosed { connection: id }, ctx.event_queue);
         }
         if self.connections[slot as usize].is_over() {
             self.release(slot);

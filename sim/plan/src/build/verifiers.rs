@@ -1,0 +1,93 @@
+//! The consumers that the simulator adds, so that the checks see every topic being read.
+
+use broker::collections::VecSet;
+use broker::time::Duration;
+use scenarios::model::{ConfigMap, FaultAction, Group, Scenario};
+
+use super::clients::push_client;
+use super::{adds_partitions, parse_configs};
+use crate::config::Acks;
+use crate::{PlanError, PlannedConsumer, PlannedHost, PlannedProducer};
+
+/// A verifier's `metadata.max.age.ms` if the scenario adds partitions, so that it soon finds them. Source: ours.
+const MAX_AGE_MS: u64 = 1_000;
+/// Kafka's default `log.retention.hours`.
+const DEFAULT_RETENTION: Duration = Duration::from_hours(168);
+/// The words in the names of the configs with which a log can remove records.
+const REMOVING_CONFIGS: [&str; 2] = ["retention.", "cleanup.policy"];
+
+/// Adds a verifier for each topic that no client of the scenario reads as a verifier would.
+pub(super) fn add_verifiers(
+    scenario: &Scenario,
+    producers: &[PlannedProducer],
+    consumers: &mut Vec<PlannedConsumer>,
+    hosts: &mut Vec<PlannedHost>,
+) -> Result<(), PlanError> {
+    let transactional =
+        scenario.producers.iter().filter(|producer| producer.config.contains_key("transactional.id"));
+    let outputs = scenario.transforms.iter().map(|transform| transform.to.as_str());
+    let transactional: VecSet<&str> =
+        transactional.map(|producer| producer.topic.as_str()).chain(outputs).collect();
+    // `exactly-once` needs a consumer that receives all committed output.
+    let sees_all = |consumer: &PlannedConsumer| {
+        let has = |name: &str, value: &str| consumer.config.get(name).is_some_and(|set| set == value);
+        consumer.partitions.is_none()
+            && has("isolation.level", "read_committed")
+            && has("auto.offset.reset", "earliest")
+    };
+    let readers =
+        consumers.iter().filter(|consumer| !transactional.contains(&*consumer.topic) || sees_all(consumer));
+    let read: VecSet<String> = readers.map(|consumer| consumer.topic.clone()).collect();
+    let dead_letters: VecSet<&str> =
+        scenario.share_groups.iter().filter_map(|group| group.dead_letter_topic()).collect();
+    let mut of_groups = topics_of_groups(scenario);
+    // Without `acks=all` no write waits for the high watermark, so only a verifier shows that it stands still.
+    for producer in producers.iter().filter(|producer| producer.config.typed().acks != Acks::All) {
+        of_groups.remove(producer.topic.as_str());
+    }
+    for topic in &scenario.topics {
+        let name = topic.name.as_str();
+        let has_transactions = transactional.contains(name) || scenario.stream_topics.contains_key(name);
+        let is_left_to_group =
+            of_groups.contains(name) && !has_transactions && !removes_records(&topic.config);
+        if read.contains(name) || dead_letters.contains(name) || is_left_to_group {
+            continue;
+        }
+        let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
+        if adds_partitions(scenario) {
+            config.insert("metadata.max.age.ms".to_owned(), MAX_AGE_MS.to_string());
+        }
+        if has_transactions {
+            config.insert("isolation.level".to_string(), "read_committed".to_string());
+        }
+        consumers.push(PlannedConsumer {
+            host: push_client(hosts, format!("verifier-{name}")),
+            topic: topic.name.clone(),
+            partitions: None,
+            config: parse_configs("verifier", config)?,
+            is_verifier: true,
+        });
+    }
+    Ok(())
+}
+
+/// Returns the topics that a group reads from their start with Java's checks of its position. It is empty if an operator, a
+/// failover to another cluster or the brokers' defaults can take records from a group, or if an application may write.
+fn topics_of_groups(scenario: &Scenario) -> VecSet<&str> {
+    let overrides = scenario.broker_overrides.iter().map(|broker| &broker.config);
+    let is_plain = scenario.sites.is_empty()
+        && scenario.applications.is_empty()
+        && u128::from(scenario.time_limit.0) < DEFAULT_RETENTION.as_micros()
+        && !scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::Operate { .. }))
+        && !overrides.chain([&scenario.broker_config, &scenario.controller_config]).any(removes_records);
+    let reads_all = |group: &&Group| {
+        let has_members = !group.standby && group.members.min().is_some_and(|count| count > 0);
+        let is_from_start = group.config.get("auto.offset.reset").is_some_and(|reset| reset == "earliest");
+        is_plain && has_members && is_from_start && group.subscriptions.is_empty() && group.client.is_java()
+    };
+    scenario.groups.iter().filter(reads_all).flat_map(|group| &group.topics).map(String::as_str).collect()
+}
+
+fn removes_records(config: &ConfigMap) -> bool {
+    config.keys().any(|name| REMOVING_CONFIGS.iter().any(|word| name.contains(word)))
+}
