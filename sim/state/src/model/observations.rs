@@ -64,15 +64,7 @@ impl Model {
             }
             Observation::ProducersExpired { log } => {
                 let index = self.index(log);
-                let last = std::mem::replace(
-                    &mut self.logs[index].replica_mut(host).producer_expiry.periodic_at,
-                    event.at,
-                );
-                let elapsed = self.elapsed_on(host, last);
-                // A check before its interval has passed explains nothing.
-                if self.config.nodes().any(|node| node.producer_id_expiration_check <= elapsed) {
-                    self.on_producer_expiry(event, index, host);
-                }
+                self.on_producer_expiry(event, index, host);
             }
             Observation::Flushed { log, up_to } => {
                 let index = self.event_log(log, step);

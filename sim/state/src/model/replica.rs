@@ -517,6 +517,4 @@ pub struct ProducerExpiry {
     pub event: u64,
     /// The highest time that the broker's clock can have shown then, in milliseconds since 1970.
     pub clock_ms: i64,
-    /// The time of the last periodic check that removed a producer.
-    pub(super) periodic_at: Instant,
 }
