@@ -220,8 +220,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<transaction::TransactionStates>(
         "transaction-states",
         CheckKind::State,
-        "transaction state transitions are valid, a fencing epoch is never used, and a transactional id expires only when idle",
-        "TXN-1, TXN-3; KIP-98",
+        "state transitions are valid, a transaction ends with its markers, a fencing epoch is never used, and a transactional id expires only when idle",
+        "TXN-1, TXN-3, TXN-5; KIP-98",
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_transactional_producers,
     ),

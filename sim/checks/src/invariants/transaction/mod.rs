@@ -3,8 +3,10 @@
 //! | file | checks |
 //! |---|---|
 //! | `states.rs` | `transaction-states` |
+//! | `markers.rs` | its part about markers |
 //! | `timeouts.rs` | `transaction-timeouts` |
 
+mod markers;
 mod states;
 mod timeouts;
 

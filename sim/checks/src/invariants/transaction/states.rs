@@ -1,10 +1,10 @@
-//! `transaction-states` (TXN-1, TXN-3): the coordinator's state transitions for a transactional id are legal.
+//! `transaction-states` (TXN-1, TXN-3, TXN-5): the coordinator's state transitions for a transactional id are legal.
 
 use std::sync::Arc;
 
 use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
+use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId, TopicPartition};
 use broker::metadata::TRANSACTION_VERSION;
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
@@ -13,6 +13,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
 use thiserror::Error;
 
+use super::markers::PendingMarkers;
 use super::timeouts::measurement_error;
 use crate::{Check, Findings, Interest, Problem};
 
@@ -30,16 +31,20 @@ enum StateViolation {
         idle.as_millis()
     )]
     ExpiredEarly { idle: Duration },
+    #[error(
+        "is {state:?} without a marker in {partition}, expected one in each partition of the transaction"
+    )]
+    MarkerMissing { state: TransactionState, partition: TopicPartition },
 }
 
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
 /// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
 /// is given the epoch in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That
 /// is checked only until `transaction.version` has been 2, at which a producer continues in that epoch. It still does after
-/// a downgrade, until it has learned of it.
+/// a downgrade, until it has learned of it. A transaction is complete only when each of its partitions has a marker.
 ///
 /// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for
-/// a stale coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98,
+/// a stale coordinator and after lost state. Source: TXN-1, TXN-3, TXN-5; KIP-98,
 /// `TransactionState.validPreviousStates`.
 #[derive(Debug, Default)]
 pub struct TransactionStates {
@@ -47,6 +52,7 @@ pub struct TransactionStates {
     /// The highest epoch of each producer ID that any coordinator has given to a producer.
     given_epochs: VecMap<ProducerId, ProducerEpoch>,
     has_had_version_2: bool,
+    markers: PendingMarkers,
 }
 
 /// What one broker last reported of a transactional id.
@@ -133,11 +139,15 @@ impl TransactionStates {
 
 impl Check for TransactionStates {
     fn interest(&self) -> Interest {
-        Interest::OTHER_NODE.and(Interest::BECAME_LEADER)
+        Interest::OTHER_NODE.and(Interest::BECAME_LEADER).and(Interest::LEADER_APPENDED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        let unmarked = self.markers.observe(host, data, model);
+        if let Observation::Appended { .. } = data {
+            return;
+        }
         self.has_had_version_2 |= model.cluster().feature(TRANSACTION_VERSION) >= Some(2);
         match data {
             // A broker that restarts can load the log again in the same epoch.
@@ -166,7 +176,11 @@ impl Check for TransactionStates {
                 if let Some(before) = before {
                     findings.count_comparison(1);
                     after.is_fencing_epoch = self.is_fencing_epoch(before, &after);
-                    if let Some(problem) = check_transition(transactional_id, before, &after, model) {
+                    let missing =
+                        unmarked.map(|partition| StateViolation::MarkerMissing { state, partition });
+                    if let Some(problem) =
+                        check_transition(transactional_id, before, &after, model).or(missing)
+                    {
                         let log = model.transaction_log(transactional_id);
                         let problem = Problem::by(format!("transactional id {transactional_id}"), problem);
                         findings.report(event, model, log, problem);
@@ -185,11 +199,12 @@ impl Check for TransactionStates {
 
 #[cfg(test)]
 mod tests {
+    use broker::trace::BatchSummary;
 
     use super::TransactionState::*;
     use super::*;
     use crate::fixture::Outcome::{self, Held, Violated};
-    use crate::fixture::{ConfigEdits, TraceBuilder, config};
+    use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, partition};
 
     /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
     /// milliseconds that pass before it.
@@ -228,6 +243,29 @@ mod tests {
         assert_eq!(then((0, 2, PrepareCommit, 0)), Violated);
         assert_eq!(then((0, 1, CompleteCommit, 0)), Violated);
         assert_eq!(then((1, 1, Ongoing, 0)), Held);
+    }
+
+    #[test]
+    fn txn_5_a_transaction_is_complete_only_after_its_markers() {
+        let change = |state, partitions| Observation::TransactionChanged {
+            transactional_id: "copy-0".into(),
+            producer_id: 7,
+            producer_epoch: 1,
+            state,
+            coordinator_epoch: 0,
+            partitions,
+        };
+        for (producer_id, is_control, expected) in
+            [(7, true, Held), (7, false, Violated), (8, true, Violated)]
+        {
+            let mut config = config();
+            config.producers[0].transactional_id = Some("copy-0".to_owned());
+            let mut trace = TraceBuilder::started(config);
+            trace.node(0, change(PrepareCommit, vec![partition()]));
+            trace.write(0, &[], BatchSummary { producer_id, is_control, ..batch(0, 1, 0, 1) });
+            trace.node(0, change(CompleteCommit, Vec::new()));
+            assert_eq!(trace.outcome("transaction-states"), expected, "{producer_id} {is_control}");
+        }
     }
 
     #[test]
