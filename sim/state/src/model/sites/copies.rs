@@ -255,7 +255,7 @@ impl SiteModel {
             .logs_of(cluster, partition)
             .flat_map(|log| log.history.acks.iter().map(move |ack| (log, ack)));
         let records = acks.filter(|(.., ack)| with_copies || !ack.is_copy).map(|(log, ack)| {
-            let is_durable = log.has_kept(ack.offset, ack.value)
+            let is_durable = log.has_kept_acked(ack)
                 && !log.is_compacted_at(ack.offset)
                 && (!ack.is_transactional || log.is_committed(ack.offset));
             let id = ack.value.0;

@@ -20,6 +20,8 @@ pub struct Ack {
     pub value: Value,
     pub at: Instant,
     pub is_transactional: bool,
+    /// Whether only the leader had the record, as with `acks=1`.
+    pub is_weak: bool,
     /// Whether MirrorMaker wrote the record.
     pub is_copy: bool,
 }
@@ -120,7 +122,14 @@ impl LogHistory {
     pub(super) fn finish(&mut self, contents: Option<FinalLog>) {
         for FinalRecord { offset, value, .. } in contents.iter().flat_map(|log| log.iter()) {
             if let Some(at) = self.sent_without_acks.remove(&value) {
-                self.acks.push(Ack { offset, value, at, is_transactional: false, is_copy: false });
+                self.acks.push(Ack {
+                    offset,
+                    value,
+                    at,
+                    is_transactional: false,
+                    is_weak: true,
+                    is_copy: false,
+                });
             }
         }
         self.contents = contents;
@@ -194,6 +203,13 @@ impl<'a> SiteLog<'a> {
             None if offset < self.committed.end() => !self.is_rewritten(offset),
             None => self.batches_from(offset).next().is_some() && self.reused_at(offset).is_none(),
         }
+    }
+
+    /// Like [`Self::has_kept`]. A record that only its leader had is not known to have survived if its offset was
+    /// reused, and has been deleted since.
+    pub fn has_kept_acked(self, ack: &Ack) -> bool {
+        self.has_kept(ack.offset, ack.value)
+            && !(ack.is_weak && self.value_at(ack.offset).is_none() && self.reused_at(ack.offset).is_some())
     }
 
     /// Returns whether compaction has removed the record at this offset from any replica. Each replica has its

@@ -216,6 +216,7 @@ impl SiteModel {
                         value: record.value,
                         at,
                         is_transactional,
+                        is_weak: false,
                         is_copy: true,
                     });
                     self.histories.entry(log).or_default().acks.extend(acks);
@@ -240,15 +241,17 @@ impl SiteModel {
                     .sent_without_acks
                     .extend(values.iter().map(|value| (*value, event.at)));
             }
-            HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
+            HistoryEvent::Acked { partition, base_offset: Some(base), values, acks, .. } => {
                 let Some(log) = self.log_of(cluster, partition) else { return };
                 let at = event.at;
+                let is_weak = *acks != Acks::All;
                 let is_transactional = self.transactional.contains(&host);
                 let acks = (*base..).zip(values).map(|(offset, &value)| Ack {
                     offset,
                     value,
                     at,
                     is_transactional,
+                    is_weak,
                     is_copy: false,
                 });
                 self.histories.entry(log).or_default().acks.extend(acks);
