@@ -230,6 +230,14 @@ pub(super) enum SegmentRecord {
 }
 
 impl SegmentRecord {
+    /// Returns the topic id and the number of the partition whose segment it describes.
+    pub fn key(&self) -> (TopicId, i32) {
+        match self {
+            SegmentRecord::Added(segment) => (segment.log.topic_id, segment.log.partition.partition),
+            SegmentRecord::Updated { partition, .. } => *partition,
+        }
+    }
+
     /// Decodes a record's value. Any client may write to the topic, so the offsets are validated too.
     pub fn decode(value: &[u8]) -> Result<SegmentRecord, Malformed> {
         let mut from = FieldReader::flexible(value);

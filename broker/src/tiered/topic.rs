@@ -79,6 +79,9 @@ pub(crate) struct MetadataTopic {
     count: usize,
     segments: VecMap<PartitionKey, RemoteSegments>,
     positions: VecMap<i32, Position>,
+    /// The offset of the last record that was read for each partition. Records up to it are skipped, even if an unclean
+    /// election has replaced them (`ConsumerTask.shouldProcess`).
+    read_offsets: VecMap<PartitionKey, Offset>,
     writes: VecMap<WriteId, Write>,
     last_write: WriteId,
     /// The leaders that the consumer must not send a request to: until its response, or until a backoff ends.
@@ -216,7 +219,11 @@ impl MetadataTopic {
                     position.next = batch.header.next_offset();
                     let records = batch.map_records(|record| SegmentRecord::decode(record.value?).ok());
                     for update in records.into_iter().flatten().flatten() {
-                        apply(&mut self.segments, update, out);
+                        let read = self.read_offsets.entry(update.key()).or_insert(-1);
+                        if *read < position.next - 1 {
+                            *read = position.next - 1;
+                            apply(&mut self.segments, update, out);
+                        }
                     }
                 }
             }

@@ -22,6 +22,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     super::library::check(walk, scenario);
     super::share::check(walk, scenario);
     unique_transactional_ids(walk, scenario);
+    declared_remote_metadata(walk, scenario);
     references(walk, scenario);
     operations_on_groups(walk, scenario);
     for fault in &scenario.faults {
@@ -117,6 +118,25 @@ fn unique_transactional_ids(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
+/// Reports a `[[topic]]` for the metadata of remote segments. The brokers create that topic as they start, before any client can.
+fn declared_remote_metadata(walk: &mut Walk<'_>, scenario: &Scenario) {
+    if let Some(topic) = scenario.topic(REMOTE_METADATA_TOPIC).filter(|_| has_remote_storage(scenario)) {
+        let message = format!("the brokers create {REMOTE_METADATA_TOPIC} themselves");
+        let finding = Diagnostic::error("scn::config_conflict", message).at(walk.first_line(topic.span), "");
+        walk.report(
+            finding.help(
+                "remove this table, and set rlmm.config.remote.log.metadata.topic.* in [broker.config]",
+            ),
+        );
+    }
+}
+
+fn has_remote_storage(scenario: &Scenario) -> bool {
+    scenario.broker_config.get("remote.log.storage.system.enable").is_some_and(|on| on == "true")
+}
+
+/// The internal topic that stores the metadata of remote segments.
+const REMOTE_METADATA_TOPIC: &str = "__remote_log_metadata";
 /// The internal topic that stores committed offsets.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The internal topic that stores transaction state.
@@ -189,11 +209,7 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             }
             // Partitions of the internal topics can be referenced too.
             Reference::Partition(partition)
-                if partition.topic == "__remote_log_metadata"
-                    && scenario
-                        .broker_config
-                        .get("remote.log.storage.system.enable")
-                        .is_some_and(|on| on == "true") => {}
+                if partition.topic == REMOTE_METADATA_TOPIC && has_remote_storage(scenario) => {}
             Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
             Reference::Partition(partition)

@@ -36,6 +36,9 @@ struct TieredLog {
     stale: Vec<(HostId, Range<Offset>, ContributingEvent)>,
     /// By first offset of a remote segment, the end of the metadata partition when a broker last read of it.
     recorded: VecMap<Offset, Offset>,
+    /// The end of the last discarded branch of the metadata partition, and its label. A broker that had read that branch
+    /// skips new records below its end (`ConsumerTask.shouldProcess`).
+    discarded: Option<(Offset, LabelId)>,
 }
 
 /// The state of the detectors, by log.
@@ -110,23 +113,30 @@ impl Detector for Tiered {
 
 impl Tiered {
     /// Records the offsets whose remote segments a discarded branch of `__remote_log_metadata` may describe.
-    pub fn on_fork(
-        &self,
-        branch: LabelId,
-        Observed { event, step, model }: Observed<'_>,
-        labels: &mut Labels,
-    ) {
+    pub fn on_fork(&mut self, branch: LabelId, observed: Observed<'_>, labels: &mut Labels) {
+        let Observed { step, model, .. } = observed;
         let Some(fork) = &step.fork else { return };
-        for (&index, state) in self.0.iter().filter(|(index, _)| metadata_log(**index, model) == step.log) {
+        for (&index, state) in self.0.iter_mut().filter(|(index, _)| metadata_log(**index, model) == step.log)
+        {
+            state.discarded = Some((fork.offsets.end, branch));
             if let Some((first, _)) = state.recorded.iter().find(|(_, end)| **end > fork.offsets.start) {
-                for subject in [Subject::Remote(index), Subject::Log(index)] {
-                    let scope = subject.over(*first..state.upload_end);
-                    let loss = labels.get(branch).responsible.clone();
-                    labels
-                        .add(Label::new(LostSegments::Forgotten, scope, event.event).with_responsible(loss));
-                }
+                add_forgotten(index, *first..state.upload_end, branch, observed, labels);
             }
         }
+    }
+}
+
+/// Records that brokers may not know the remote segments of these offsets, because of a discarded branch.
+fn add_forgotten(
+    log: usize,
+    offsets: Range<Offset>,
+    branch: LabelId,
+    observed: Observed<'_>,
+    labels: &mut Labels,
+) {
+    for subject in [Subject::Remote(log), Subject::Log(log)] {
+        let label = Label::new(LostSegments::Forgotten, subject.over(offsets.clone()), observed.event.event);
+        labels.add(label.with_responsible(labels.get(branch).responsible.clone()));
     }
 }
 
@@ -140,7 +150,15 @@ impl TieredLog {
         labels: &mut Labels,
     ) {
         match change {
-            TieredChange::UploadBegan(segment) => self.upload_end = self.upload_end.max(segment.offsets.end),
+            TieredChange::UploadBegan(segment) => {
+                self.upload_end = self.upload_end.max(segment.offsets.end);
+                if let Some((end, branch)) = self.discarded
+                    && let Some(metadata) = metadata_log(index, observed.model)
+                    && observed.model.log(metadata).committed.end() < end
+                {
+                    add_forgotten(index, segment.offsets.clone(), branch, observed, labels);
+                }
+            }
             TieredChange::HighestUploaded { offset } => {
                 _ = self.highest.insert(host, (self.upload_end - 1).min(*offset))
             }
