@@ -48,6 +48,8 @@ pub struct ReadsMonotonic {
 #[derive(Debug, Clone, Copy)]
 struct Position {
     next: Offset,
+    /// How far it has fetched. Markers and aborted records can put that beyond `next`.
+    fetched: Offset,
     since: u64,
     /// The event that set the position.
     set_at: u64,
@@ -112,6 +114,7 @@ impl ReadsMonotonic {
         }
         let position = self.positions.entry((host, model.key_of(partition))).or_insert(Position {
             next: *first,
+            fetched: *first,
             since: event.event,
             set_at: event.event,
             was_beyond_end: false,
@@ -129,7 +132,8 @@ impl ReadsMonotonic {
             }
             next = offset + 1;
         }
-        *position = Position { next, since: event.event, set_at: event.event, was_beyond_end: false };
+        *position =
+            Position { next, fetched: next, since: event.event, set_at: event.event, was_beyond_end: false };
     }
 
     fn on_position_change(
@@ -150,7 +154,7 @@ impl ReadsMonotonic {
             && model.log_of(partition).is_some_and(|log| offset > model.log(log).committed.end());
         let before = self.positions.insert(
             (host, model.key_of(partition)),
-            Position { next: offset, since, set_at: event.event, was_beyond_end },
+            Position { next: offset, fetched: offset, since, set_at: event.event, was_beyond_end },
         );
         let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index))) else {
             return;
@@ -168,7 +172,7 @@ impl ReadsMonotonic {
                 findings,
             );
         }
-        let Some(Position { next, since, set_at, was_beyond_end }) = before else { return };
+        let Some(Position { next, fetched, since, set_at, was_beyond_end }) = before else { return };
         if reason != PositionReason::Reset {
             return;
         }
@@ -181,7 +185,7 @@ impl ReadsMonotonic {
         {
             let problem =
                 ReadViolation::ResetInRange { partition: partition.clone(), offset, position: next };
-            let scopes = [Subject::Branch(index).at(next - 1), Subject::Remote(index).at(next)];
+            let scopes = [Subject::Branch(index).at(fetched - 1), Subject::Remote(index).at(next)];
             let anomaly = ObservedAnomaly::new(AnomalyKind::Rewind, scopes, problem);
             findings
                 .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
@@ -203,6 +207,11 @@ impl Check for ReadsMonotonic {
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
                 let change = PositionChange { partition, offset: *offset, reason: *reason };
                 self.on_position_change(event, host, change, model, findings);
+            }
+            EventData::Client(HistoryEvent::CaughtUp { partition, offset }) => {
+                if let Some(position) = self.positions.get_mut(&(host, model.key_of(partition))) {
+                    position.fetched = position.next.max(*offset);
+                }
             }
             // Stale metadata can also switch the consumer back to the deleted topic.
             EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
@@ -296,6 +305,22 @@ mod tests {
             let mut trace = committed();
             trace.move_to(due, PositionReason::Committed).move_to(0, PositionReason::Reset);
             assert_eq!(trace.outcome(NAME), wanted, "{due}");
+        }
+    }
+
+    #[test]
+    fn a_lost_marker_explains_the_reset_of_a_consumer_that_has_passed_it() {
+        for (has_passed, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
+            let mut trace = TraceBuilder::started(config().with_unclean_elections());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(0), 0, &[0]);
+            trace.write(0, &[], BatchSummary { is_control: true, ..batch(2, 1, 0, 2) }).commit(0, 0, 0, 3);
+            trace.poll(0, values(1..3));
+            if has_passed {
+                trace.client(CONSUMER, HistoryEvent::CaughtUp { partition: partition(), offset: 3 });
+            }
+            trace.crash(0, scenarios::model::CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 2);
+            trace.move_to(0, PositionReason::Reset);
+            assert_eq!(trace.outcome(NAME), wanted, "{has_passed}");
         }
     }
 

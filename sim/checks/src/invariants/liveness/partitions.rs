@@ -63,6 +63,11 @@ struct PendingProposal {
 }
 
 impl PendingProposal {
+    /// Returns whether it is for this ISR, whose order the controller chooses.
+    fn proposes(&self, isr: &[NodeId]) -> bool {
+        isr.len() == self.to.len() && isr.iter().all(|node| self.to.contains(node))
+    }
+
     /// Returns whether the leader must have had a response that the trace shows. A refusal of an ineligible
     /// member is not traced, and the leader proposes that member again only when it has caught up.
     fn must_resolve(&self, log: &LogModel, model: &Model) -> bool {
@@ -126,7 +131,7 @@ impl Check for IsrProposalsResolve {
                 // The response to a late retry is still on its way.
                 if let Some(pending) = self.pending.get_mut(&index)
                     && step.is_new_metadata
-                    && model.log(index).partition.as_ref().is_some_and(|state| state.isr == pending.to)
+                    && model.log(index).partition.as_ref().is_some_and(|state| pending.proposes(&state.isr))
                 {
                     pending.at = event.at;
                 }
@@ -399,7 +404,7 @@ mod tests {
                 let settle_started = Some(trace.at());
                 let end = EndOfRun {
                     settle_started,
-                    ..trace.wait(60_000).elect(Some(0), 0, &[0, 1]).wait(ms).end()
+                    ..trace.wait(60_000).elect(Some(0), 0, &[1, 0]).wait(ms).end()
                 };
                 trace.verdict_at(&end, NAME).outcome() == Outcome::Violated
             };
