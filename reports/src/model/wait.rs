@@ -107,6 +107,8 @@ wait_reasons! {
     OpenTransaction = "an open transaction";
     /// The preferred read replica lacks the records (KIP-392).
     LaggingFollower = "its read replica had fallen behind";
+    /// The previous leader has not learned of the election, so it does not send its consumers to the new one.
+    ReplacedLeader = "a replaced leader still answered as the leader";
     /// The next record is only in the object store (KIP-405).
     RemoteRead = "its fetches waited for remote reads";
     /// None of the other reasons holds, and a fault is active. The text names it.

@@ -55,6 +55,7 @@ impl ReadState<'_> {
             .or_else(|| self.of_application(owner))
             .or_else(|| self.network_fault(owner))
             .or_else(|| self.of_fetch(owner))
+            .or_else(|| self.replaced_leader())
             .or(no_coordinator)
             .or_else(|| self.unreplicated_offsets())
             .or_else(|| {
@@ -137,6 +138,23 @@ impl ReadState<'_> {
         }
     }
 
+    /// Returns the reason if clients can reach a broker that still acts as the leader after its successor was elected.
+    fn replaced_leader(&self) -> Option<Reason> {
+        let model = self.model;
+        let leader = model.leader_of(self.log())?;
+        let (host, _) = self.log().replicas.iter().find(|(host, replica)| {
+            **host != leader
+                && replica.led_until == u64::MAX
+                && model.is_running(**host)
+                && self.network_fault(**host).is_none()
+        })?;
+        let text = format!(
+            "{} did not learn that it had been replaced, and answered as the leader",
+            model.name(*host)
+        );
+        Some(Reason::new(WaitReason::ReplacedLeader, text))
+    }
+
     /// Returns the network fault that affects the requests of a client, or those to a broker.
     fn network_fault(&self, host: HostId) -> Option<Reason> {
         let fault = self.model.active_faults().iter().find(|fault| {
@@ -211,7 +229,7 @@ impl ReadState<'_> {
 
     /// Returns why a running member does not commit what it has processed.
     fn of_commit(&self, owner: HostId) -> Option<Reason> {
-        if let Some(reason) = self.network_fault(owner) {
+        if let Some(reason) = self.network_fault(owner).or_else(|| self.of_stream_output(owner)) {
             return Some(reason);
         }
         if self.partition.is_repeating() {
@@ -246,6 +264,8 @@ impl ReadState<'_> {
                 WaitReason::OpenTransaction,
                 "an open transaction had offsets pending in __consumer_offsets",
             ))
+        } else if !is_in_round && let Some(reason) = self.of_stream_output(owner) {
+            Some(reason)
         } else if partition.is_repeating() {
             Some(WaitReason::Redelivery.into())
         } else if is_in_round {
@@ -277,11 +297,20 @@ impl ReadState<'_> {
         if !reader.planned.is_transactional || reader.is_working(owner, model) {
             return WaitReason::Processing.into();
         }
+        self.of_output(owner).unwrap_or(WaitReason::Committing.into())
+    }
+
+    /// Returns the reason if a stream application cannot write its output, without which it does not commit.
+    fn of_stream_output(&self, owner: HostId) -> Option<Reason> {
+        self.reader.spec(self.model)?.stream_commit_interval.and_then(|_| self.of_output(owner))
+    }
+
+    /// Returns the reason if a partition of a topic to which a member writes accepts no writes.
+    fn of_output(&self, owner: HostId) -> Option<Reason> {
+        let model = self.model;
         let producers = model.config().producers.iter().filter(|producer| producer.host == owner);
         let mut outputs = producers.flat_map(|producer| model.logs_of(&producer.topic));
-        let Some(log) = outputs.find(|log| !log.is_deleted && !model.is_writable(log)) else {
-            return WaitReason::Committing.into();
-        };
+        let log = outputs.find(|log| !log.is_deleted && !model.is_writable(log))?;
         let kind = match &log.partition {
             Some(state) if state.leader.is_none() => WaitReason::NoEligibleReplica,
             Some(state) if state.isr.len() < state::effective_min_isr(state) => WaitReason::BelowMinIsr,
@@ -290,7 +319,7 @@ impl ReadState<'_> {
             }
             _ => WaitReason::LeaderUnreachable,
         };
-        Reason::new(kind, format!("its output {} was {}", log.id.partition, unavailable(log, model)))
+        Some(Reason::new(kind, format!("its output {} was {}", log.id.partition, unavailable(log, model))))
     }
 
     /// Returns why a fetch of a running member does not return the next record.

@@ -289,6 +289,7 @@ fn report_uncommitted_input(application: Application<'_>, findings: &mut Finding
             let scopes = Scope::of_unread_by(name, first.log, offsets.clone(), true);
             let anomaly = ObservedAnomaly::new(AnomalyKind::Unread, scopes, problem)
                 .at(first.log, offsets)
+                .in_group(name)
                 .counting_readable(model.config().groups[name].is_read_committed)
                 .since(*first.events.start())
                 .occurred_at(passing.map_or(end.event, |later| *later.events.end()));

@@ -74,6 +74,7 @@ impl<'a> Table<'a> {
                 [self.session(Outlasting(self.longest_wait_ms())), any([SHORT_REQUESTS])].concat()
             }
             LaggingFollower => any([FRESH_METADATA, Existing(".client.rack", None)]),
+            ReplacedLeader => any([FRESH_METADATA]),
             Restoring => [self.standby_replica(), self.shorter_member_transactions()].concat(),
             OpenTransaction => {
                 // A short timeout alone also aborts the transactions of a producer that commits rarely.
