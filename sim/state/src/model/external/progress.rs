@@ -83,8 +83,8 @@ pub struct CommandProgress {
     /// The base offset and the time of the batches of each input log.
     appends: VecMap<usize, Vec<(Offset, Instant)>>,
     groups: VecMap<(usize, Arc<str>), GroupHistory>,
-    /// The times of the acknowledged writes to each topic of `writes` and `dead_letters`.
-    writes: VecMap<Arc<str>, Vec<Instant>>,
+    /// The time and the instance of each acknowledged write to a topic of `writes` or `dead_letters`.
+    writes: VecMap<Arc<str>, Vec<(Instant, Option<HostId>)>>,
     outputs: BTreeMap<Value, SentOutput>,
     /// When each instance that has not begun to read or write was started.
     starting: VecMap<HostId, Instant>,
@@ -212,7 +212,7 @@ impl CommandProgress {
                 let mut declared =
                     tables.iter().flat_map(|table| table.writes.iter().chain(&table.dead_letters));
                 if declared.any(|name| **name == **topic) {
-                    self.writes.entry(topic.clone()).or_default().push(event.at);
+                    self.writes.entry(topic.clone()).or_default().push((event.at, event.host));
                 }
             }
             _ => {}
@@ -269,10 +269,10 @@ impl CommandProgress {
         self.outputs.get(&id).is_some_and(|output| output.written.iter().any(|name| **name == *topic))
     }
 
-    /// Returns the longest part of a wait in which some instance ran, and the one that it waited for was not starting.
+    /// Returns the longest part of a wait in which some instance ran, and the one that it `awaited` was not starting.
     /// If those parts are a long stall together, it returns the whole wait.
-    fn while_running(&self, wait: CommandStall) -> CommandStall {
-        let own = self.starts.iter().filter(|(host, _)| wait.last_host.is_none_or(|last| last == *host));
+    fn while_running(&self, awaited: Option<HostId>, wait: CommandStall) -> CommandStall {
+        let own = self.starts.iter().filter(|(host, _)| awaited == Some(*host));
         let excused = own.map(|(_, period)| period).chain(&self.outages);
         let excused: RangeSet = excused.map(|period| period.start.0 as i64..period.end.0 as i64).collect();
         let end = wait.period.end.0 as i64;
@@ -299,14 +299,17 @@ impl CommandProgress {
         for (index, next) in advances.iter().chain([&end]).enumerate() {
             let first = model.log(*log).first_readable(last.to.min(next.to), next.to, true);
             if let Some(appended_at) = first.and_then(|offset| self.appended_at((*log, offset))) {
-                waits.push(self.while_running(CommandStall {
-                    kind,
-                    subject: group.clone(),
-                    log: Some(*log),
-                    period: appended_at.max(last.at)..next.at,
-                    has_ended: index < advances.len(),
-                    last_host: last.host,
-                }));
+                waits.push(self.while_running(
+                    last.host.or(next.host),
+                    CommandStall {
+                        kind,
+                        subject: group.clone(),
+                        log: Some(*log),
+                        period: appended_at.max(last.at)..next.at,
+                        has_ended: index < advances.len(),
+                        last_host: last.host,
+                    },
+                ));
             }
             last = *next;
         }
@@ -314,20 +317,28 @@ impl CommandProgress {
     }
 
     /// Returns the time after each write to a topic, up to the next or to the end of the input.
-    fn write_gaps(&self, topic: &Arc<str>, times: &[Instant], end: &EndOfRun) -> Vec<CommandStall> {
+    fn write_gaps(
+        &self,
+        topic: &Arc<str>,
+        writes: &[(Instant, Option<HostId>)],
+        end: &EndOfRun,
+    ) -> Vec<CommandStall> {
         let last_input = self.appends.values().filter_map(|appends| Some(appends.last()?.1)).max();
         let until = last_input.or(end.settle_started).unwrap_or(end.at);
         let mut gaps = Vec::new();
-        for (index, from) in times.iter().enumerate() {
-            let next = times.get(index + 1);
-            gaps.push(self.while_running(CommandStall {
-                kind: ApplicationStallKind::Writes,
-                subject: topic.clone(),
-                log: None,
-                period: *from..next.copied().unwrap_or(until).max(*from),
-                has_ended: true,
-                last_host: None,
-            }));
+        for (index, (from, writer)) in writes.iter().enumerate() {
+            let next = writes.get(index + 1).map_or(until, |(at, _)| *at);
+            gaps.push(self.while_running(
+                *writer,
+                CommandStall {
+                    kind: ApplicationStallKind::Writes,
+                    subject: topic.clone(),
+                    log: None,
+                    period: *from..next.max(*from),
+                    has_ended: true,
+                    last_host: None,
+                },
+            ));
         }
         gaps
     }
@@ -343,7 +354,7 @@ impl CommandProgress {
             of_fetches.extend(waits);
             others.push(self.waits(ApplicationStallKind::Commits, key, &history.commits, model));
         }
-        others.extend(self.writes.iter().map(|(topic, times)| self.write_gaps(topic, times, end)));
+        others.extend(self.writes.iter().map(|(topic, writes)| self.write_gaps(topic, writes, end)));
         let mut all = of_fetches.clone();
         for waits in others {
             let limit = usual_limit(&waits);

@@ -95,6 +95,11 @@ fn application(behaviour: &str) -> ! {
     if behaviour == "starts-slowly" {
         sleep(Duration::from_secs(70));
     }
+    if std::env::var("KAFKASIM_INSTANCE").unwrap() == "late-0" {
+        sleep(Duration::from_secs(95));
+        Reader::start("payments");
+        std::process::exit(0);
+    }
     let mut orders = Reader { commits: !behaviour.starts_with("own-offsets"), ..Reader::start("orders") };
     let mut held = Vec::new();
     let mut payments = Reader::start("payments");
@@ -105,6 +110,7 @@ fn application(behaviour: &str) -> ! {
             let mut send = |topic, value: &[u8]| write(broker, &name(topic), value);
             match (behaviour, offset) {
                 ("drops", 3 | 7) | ("writes-nothing", _) | ("own-offsets-drops", 19) => {}
+                ("falls-silent", 10..85) => {}
                 ("swaps", 3) => held = order.to_vec(),
                 ("swaps", 4) => [order, &held].into_iter().for_each(|order| send("invoices", order)),
                 ("ships", _) | ("ships-most", 2..) => {
@@ -278,6 +284,14 @@ fn neither_a_slow_start_nor_a_pause_of_the_only_instance_is_a_stall() {
     let pause = "fault=[{ at = '5s', pause = 'client(app-0)', for = '70s' }]";
     assert_has(&test("", &["--set", "phase.0.for=80s", "--set", pause], 0), &["PASS"]);
     assert_has(&test("starts-slowly", &["--set", "phase.0.for=80s"], 0), &["PASS"]);
+}
+
+#[test]
+fn the_slow_start_of_another_instance_hides_no_stall() {
+    let applications = "application=[{ name = 'app', reads = ['orders'], writes = ['invoices'], guarantee = 'none' }, { name = 'late', finishes = true }]";
+    let sets = [applications, "phase.0.for=100s", "producer.0.records=95"].map(|set| ["--set", set]);
+    let summary = test("falls-silent", &sets.concat(), 0);
+    assert_has(&summary, &["WARNING", "topic invoices: no writes for 7"]);
 }
 
 #[test]
