@@ -254,12 +254,7 @@ fn steps_are_valid_on_the_museum_base_scenarios() {
         for leaf in
             search_space.walk(Seed(1), Branching { steps: 12, ..FEW }, BranchMode::BEST).unwrap().leaves
         {
-            assert!(
-                leaf.problem
-                    .as_ref()
-                    .is_none_or(|find| find.check == search::random_scenarios::Problem::UNACCEPTED),
-                "{leaf:?}"
-            );
+            assert!(leaf.problem.as_ref().is_none_or(|find| find.is_harm()), "{leaf:?}");
             assert_file_reproduces(&search_space, Seed(1), &leaf);
         }
     }
@@ -426,11 +421,7 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
         for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.steps.is_pruned || leaf.problem.is_some()) {
             runs += 1;
             seen.extend(leaf.affected_records.keys().map(ToString::to_string));
-            seen.extend(
-                leaf.problem
-                    .filter(|find| find.check != search::random_scenarios::Problem::UNACCEPTED)
-                    .map(|find| find.check),
-            );
+            seen.extend(leaf.problem.filter(|find| !find.is_harm()).map(|find| find.check));
         }
     }
     (seen, runs)

@@ -49,6 +49,9 @@ pub struct Findings {
     /// The number of inconclusive runs. They are also in `causes`.
     #[serde(default)]
     inconclusive: u64,
+    /// The number of `causes` that are theirs.
+    #[serde(default)]
+    inconclusive_causes: usize,
     /// For each distinct failure: the number of runs, and the name of the first.
     causes: BTreeMap<String, (u64, String)>,
     /// For each reason for an explained anomaly: the number of runs, and the name of the first.
@@ -78,6 +81,7 @@ impl Findings {
         let (count, _) = self.causes.entry(find.cause()).or_insert_with(|| (0, name()));
         *count += 1;
         novelty.has_new_failure = *count == 1;
+        self.inconclusive_causes += usize::from(*count == 1 && find.is_inconclusive());
         novelty
     }
 
@@ -121,9 +125,9 @@ impl Findings {
         self.causes.values().map(|(count, _)| count).sum::<u64>() - self.inconclusive
     }
 
-    /// Returns the number of distinct failures.
+    /// Returns the number of distinct failures. The reason for an inconclusive run is none.
     pub fn failures(&self) -> usize {
-        self.causes.len()
+        self.causes.len() - self.inconclusive_causes
     }
 }
 
@@ -266,6 +270,7 @@ mod tests {
             finds.add(Verdict::Inconclusive, Some(&problem), &[], String::new);
             assert_eq!((finds.outcome(), finds.to_string().lines().next()), (outcome, Some(line)));
         }
+        assert_eq!(finds.failures(), 1);
     }
 
     #[test]

@@ -288,10 +288,7 @@ impl Search {
             self.nearest = self.nearest.into_iter().chain(leaf.steps.min_distance).min();
             let name = format!("{seed}-{n}");
             // Explained anomalies get a file too, but are printed only in the final summary.
-            let find = leaf
-                .problem
-                .as_ref()
-                .filter(|find| find.check != search::random_scenarios::Problem::UNACCEPTED);
+            let find = leaf.problem.as_ref().filter(|find| !find.is_harm());
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(leaf.verdict, find, &leaf.labeled, path);
             self.found.add_branches(&leaf.rare_branches);

@@ -159,7 +159,11 @@ impl BaseScenario {
         let timeout = rng.pick(&[1_000, 3_000, 7_000]);
         self.library(timeout, rng);
         let longer = if has.transactional_producer { "" } else { "|30000|60000" };
-        self.add(&format!("config.delivery.timeout.ms = <{}{longer}>", timeout + 1_000), rng);
+        // After a failed send it asks for a new epoch, and exits if the coordinator reloads its state before the retry of that
+        // request. In ZooKeeper mode, many changes of the ISR make it do so.
+        let must_not_fail = has.transactional_producer && has.zookeeper && !self.allows_exits();
+        let delivery_ms = if must_not_fail { 120_000 } else { timeout + 1_000 };
+        self.add(&format!("config.delivery.timeout.ms = <{delivery_ms}{longer}>"), rng);
         self.add("config.linger.ms = <0|5|100>", rng);
         self.guarantees(rng);
     }

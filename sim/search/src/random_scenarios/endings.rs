@@ -117,7 +117,8 @@ impl Endings {
         }
         let (ending, action, before) = match endings::readers(plan).filter(|_| self.rng.one_in(3)) {
             Some(readers) => (Ending::RestartReaders, faults::crash(readers), String::new()),
-            None if self.rng.one_in(3) => {
+            // In ZooKeeper mode, a controller that returns before its successor takes over stays in the ISRs without its data.
+            None if self.rng.one_in(3) || has.safety && has.zookeeper => {
                 (Ending::Kill, faults::crash(endings::busy_broker(plan, &mut self.rng)), String::new())
             }
             None if !has.safety => {
@@ -172,14 +173,23 @@ fn last_phase(length_ms: u32) -> String {
 }
 
 /// Returns a phase that heals all faults, and lasts until every replica is known to be in sync. A broker that has just
-/// stopped stays in the ISRs for its session.
+/// stopped stays in the ISRs for its session, which begins anew if a controller has yet to be elected.
 fn recovery(run_state: &RunState<'_>) -> String {
     let plan = run_state.plan;
-    let known_at = run_state.now + plan.broker_session_timeout() + Duration::from_secs(1);
+    let session = plan.broker_session_timeout() + Duration::from_secs(1);
+    let known_at = run_state.now + session;
+    let election = match run_state.view.active_controller() {
+        Some(_) => String::new(),
+        None => format!(
+            "[[phase]]\nname = \"election\"\nheal = \"all\"\nuntil = \"state(active_controller) == running\"\nwithin = \"3m\"\n\n\
+             [[phase]]\nname = \"sessions\"\nfor = \"{}ms\"\n\n",
+            session.as_millis()
+        ),
+    };
     let started = plan.hosts().map(|(host, _)| host).filter(|host| !plan.standby.contains(host));
     let nodes = endings::union(started.filter_map(|host| target_of(host, plan))).unwrap_or(Target::Brokers);
     format!(
-        "[[phase]]\nname = \"recovery\"\nheal = \"all\"\nuntil = \"time() >= {}ms && all_isr_full && state({nodes}) == running\"\n\
+        "{election}[[phase]]\nname = \"recovery\"\nheal = \"all\"\nuntil = \"time() >= {}ms && all_isr_full && state({nodes}) == running\"\n\
          within = \"3m\"\n\n",
         known_at.as_micros() / 1_000
     )

@@ -203,7 +203,8 @@ pub(super) fn loses_data(action: &FaultAction) -> bool {
     matches!(action, FaultAction::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. })
 }
 
-/// Returns the value of `[expect] accept`. A plan that is not safe accepts all harm, and so tests only the invariants.
+/// Returns the value of `[expect] accept`. A plan that is not safe accepts all harm, and so tests only the invariants, and
+/// that each harm has a cause.
 fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
     if !base.has.safety {
         return Anomaly::ALL.map(Anomaly::name).into();

@@ -97,3 +97,19 @@ fn a_plan_is_a_function_of_its_seed() {
     assert_ne!(file(Kind::Any, 7), file(Kind::Any, 8));
     assert_ne!(file(Kind::Any, 7), file(Kind::Safe, 7));
 }
+
+#[test]
+fn harm_without_a_cause_is_a_problem_although_its_kind_is_accepted() {
+    let check = |defects: &str| {
+        let text = format!(
+            "format = 1\nname = 'a'\ndefects = [{defects}]\ncluster.brokers = 1\ntopic = [{{ name = 't' }}]
+            producer = [{{ topic = 't', rate = '2/s' }}]\nphase = [{{ name = 'run', for = '5s' }}]
+            fault = [{{ at = '2s', error = {{ request = 'Produce', code = 'REQUEST_TIMED_OUT', applied = true, nth = 1 }} }}]
+            checks = {{ default = 'warn', no-duplicates = 'error' }}\nexpect.accept = ['duplicated', 'reordered']"
+        );
+        let plan = Plan::build(&LANGUAGE.parse("a.toml", &text).unwrap(), Seed(1)).unwrap();
+        let outcome = run::simulate(&plan, &run::RunSetup::kafka(), run::RunOptions::default());
+        super::Problem::of(&outcome).map(|problem| problem.check)
+    };
+    assert_eq!([check(""), check("'C01'")], [None, Some("unknown-cause".to_owned())]);
+}

@@ -48,7 +48,7 @@ pub struct Trial {
     pub verdict: Verdict,
     /// The exit code that running the plan's scenario file gives, or 0 if it has no `problem`.
     pub exit_code: u8,
-    /// The notable result, if any: a violation, an anomaly that the plan does not accept, or an
+    /// The notable result, if any: a violation, an anomaly that the plan does not accept or that has no cause, or an
     /// inconclusive run.
     pub problem: Option<Problem>,
     /// Each distinct anomaly that a setting or an admin operation permits, with its reason.
@@ -60,7 +60,7 @@ pub struct Trial {
 /// A problem found in a run. Two with the same [`Problem::cause`] count as the same problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The check that detected the problem first, or `panic`, `unaccepted` or `inconclusive`.
+    /// The check that detected the problem first, or `panic`, `unaccepted`, `unknown-cause` or `inconclusive`.
     pub check: String,
     /// A one-sentence description.
     pub summary: String,
@@ -68,10 +68,12 @@ pub struct Problem {
 
 impl Problem {
     /// The value of [`Problem::check`] for an anomaly that the plan does not accept.
-    pub const UNACCEPTED: &str = "unaccepted";
+    const UNACCEPTED: &str = "unaccepted";
+    /// The value of [`Problem::check`] for harm that no cause explains, whatever the plan accepts.
+    const UNKNOWN_CAUSE: &str = "unknown-cause";
 
-    /// Returns the problem with this run, or `None` if it has only what its plan accepts. Unlike for the verdict, an
-    /// outage that never ends must be accepted too.
+    /// Returns the problem with this run, or `None` if it has only what its plan accepts and a cause explains. Unlike for
+    /// the verdict, an outage that never ends must be accepted too.
     pub fn of(outcome: &RunOutcome) -> Option<Problem> {
         let with_reasons =
             |check: &str| Problem { check: check.to_owned(), summary: outcome.conclusion.reasons.join("; ") };
@@ -80,17 +82,25 @@ impl Problem {
             Verdict::Inconclusive if has_stopped_early(outcome) => None,
             Verdict::Inconclusive => Some(with_reasons("inconclusive")),
             Verdict::Pass | Verdict::Harm => {
-                let loss = unaccepted(outcome).find(|loss| !is_unavoidable_breakdown(loss))?;
+                let unknown = outcome.harms.iter().find(|loss| loss.cause.kind() == CauseKind::Unknown);
+                let check = if unknown.is_some() { Problem::UNKNOWN_CAUSE } else { Problem::UNACCEPTED };
+                let loss =
+                    unknown.or_else(|| unaccepted(outcome).find(|loss| !is_unavoidable_breakdown(loss)))?;
                 let summary =
                     format!("{} found {} {}: {}", loss.check, loss.subject, loss.anomaly, loss.reason);
-                Some(Problem { check: Problem::UNACCEPTED.to_owned(), summary })
+                Some(Problem { check: check.to_owned(), summary })
             }
         }
     }
 
-    /// Returns whether this is a violation, as opposed to an unaccepted anomaly or an inconclusive run.
+    /// Returns whether this is a violation, as opposed to harm or an inconclusive run.
     pub fn is_violation(&self) -> bool {
-        self.check != Problem::UNACCEPTED && !self.is_inconclusive()
+        !self.is_harm() && !self.is_inconclusive()
+    }
+
+    /// Returns whether this is harm that the plan does not accept, or that has no cause.
+    pub fn is_harm(&self) -> bool {
+        [Problem::UNACCEPTED, Problem::UNKNOWN_CAUSE].contains(&self.check.as_str())
     }
 
     /// Returns whether the run has neither passed nor failed.
@@ -147,7 +157,7 @@ impl RandomScenario {
         Ok(Plan::build(&self.parse(ending)?, Seed(self.seed))?)
     }
 
-    /// Runs its walks. They exceed the fault budget, so their harm is no problem.
+    /// Runs its walks. They exceed the fault budget, so only harm without a cause is a problem.
     fn walk(&self, mode: BranchMode, keeps_files: bool) -> Result<Vec<Trial>, TrialError> {
         let parsed = self.parse(None).map_err(|error| TrialError::Invalid(error.to_string()))?;
         let space = SearchSpace::of(&parsed).map_err(ExploreError::BaseScenario)?;
