@@ -177,6 +177,8 @@ fn compare(old: &Report, new: &mut Report) {
     if old.run.fingerprint == new.run.fingerprint {
         // Warnings name lines of the files, which differ from those of the text in the report.
         new.run.warnings.clone_from(&old.run.warnings);
+        // A replay reruns no change, and the report may have the results.
+        new.changes.clone_from(&old.changes);
         eprintln!("kafkasim: the run matches the report (fingerprint {})", new.run.fingerprint.last);
         return;
     }

@@ -9,7 +9,7 @@ use reports::{Report, SuiteReport, render};
 use super::support::args::Format;
 use super::support::impact::{self, Impact};
 use super::support::screen::Screen;
-use super::support::{publish, stored};
+use super::support::{built_in, publish, stored};
 use super::{Exit, Failure};
 
 const HELP: &str = "\
@@ -43,17 +43,23 @@ pub fn report(args: &ReportArgs, screen: &Screen) -> Result<Exit, Failure> {
         return suite(&stored::parse(path, &text)?, path, args, screen);
     }
     let report: Report = stored::parse(path, &text)?;
+    let exit = Exit::from_code(i32::from(report.exit_code));
     match args.format {
         Format::Json => screen.print_document(&report)?,
-        Format::Human => screen.print(&summary(&report, path, args, screen))?,
+        Format::Human => screen.print(&summary(report, path, args, screen))?,
     };
-    Ok(Exit::from_code(i32::from(report.exit_code)))
+    Ok(exit)
 }
 
-fn summary(report: &Report, path: &Path, args: &ReportArgs, screen: &Screen) -> String {
+/// Renders a run. If its scenario file is not here, its commands replay the report.
+fn summary(mut report: Report, path: &Path, args: &ReportArgs, screen: &Screen) -> String {
     let path = path.display().to_string();
+    let scenario = Path::new(&report.run.scenario.path);
+    if !scenario.exists() && built_in::fallback_text(scenario).is_none() {
+        simulator::stored::name_in_commands(&mut report, &path);
+    }
     let style = screen.style(args.verbose);
-    render::run_start(report, &style) + &render::run_rest(report, Some(&path), &style)
+    render::run_start(&report, &style) + &render::run_rest(&report, Some(&path), &style)
 }
 
 /// Prints a suite. The reports of its runs add to that where they are still beside it.
@@ -78,7 +84,7 @@ fn suite(suite: &SuiteReport, path: &Path, args: &ReportArgs, screen: &Screen) -
     let failing =
         suite.items.iter().filter(|item| args.verbose && item.failure.is_some() && !item.found_by_other_seed);
     for (report, path) in failing.filter_map(|item| report_of(&item.key)) {
-        text += &format!("\n{}", summary(&report, &path, args, screen));
+        text += &format!("\n{}", summary(report, &path, args, screen));
     }
     screen.print(&text).and(Ok(publish::exit(suite)))
 }

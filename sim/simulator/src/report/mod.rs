@@ -245,7 +245,7 @@ fn expected(outcome: &RunOutcome) -> Expected {
 
 /// Returns the event at which the suggested replay stops: the most important violation or an earlier panic,
 /// or else the last event responsible for a loss.
-fn stop_event(report: &Report) -> Option<u64> {
+pub(crate) fn stop_event(report: &Report) -> Option<u64> {
     let mut violated: Vec<&Check> = report.violated().collect();
     sort_by_key(&mut violated, |check| check.level);
     let seen = violated

@@ -84,7 +84,7 @@ impl ScenarioSource {
 
     /// Returns the commands that reproduce the run. `stop_event` is the event at which the traced replay
     /// stops.
-    pub(super) fn reproduce(&self, seed: Seed, stop_event: Option<u64>) -> Reproduce {
+    pub(crate) fn reproduce(&self, seed: Seed, stop_event: Option<u64>) -> Reproduce {
         let (command, cli_args) = match &self.stored {
             Some((report, _)) => ("replay", shell::path(report)),
             None => ("run", self.cli_args(seed)),

@@ -13,7 +13,7 @@ mod symptom;
 use plan::Plan;
 use plan::seed::Seed;
 use reports::Report;
-use reports::model::Tool;
+use reports::model::{Reproduce, Tool};
 use run::{Explain, RunOptions, Until};
 
 pub use other_build::{Closeness, FoundRun, find_run};
@@ -21,6 +21,7 @@ pub use regression::{Regression, RegressionError, RegressionState, RegressionTar
 pub use symptom::ReportedSymptom;
 
 use crate::language::LANGUAGE;
+use crate::report::stop_event;
 use crate::{ScenarioSource, Simulation};
 
 /// Returns the scenario that a report contains; `None` for a report of 0.3.0 or earlier. `path` is that of the report.
@@ -40,6 +41,19 @@ pub fn source_of(
     parsed.source_digest = stored.digest.replacen("b3:", "blake3:", 1);
     let source = ScenarioSource::at(parsed, stored.path.clone(), tool);
     Ok(Some(ScenarioSource { stored: Some((path.to_owned(), stored.clone())), ..source }))
+}
+
+/// Replaces the commands of a report with those that need only the report at `path`. A typical run has no such command.
+/// Does nothing if the report cannot be replayed alone.
+pub fn name_in_commands(report: &mut Report, path: &str) {
+    let Ok(Some(source)) = source_of(report, path, report.run.tool.clone()) else { return };
+    if report.run.fingerprint.last.is_empty() {
+        return;
+    }
+    report.run.reproduce = source.reproduce(report.run.seed, stop_event(report));
+    if let Some(typical) = &mut report.typical_run {
+        typical.run.reproduce = Reproduce::default();
+    }
 }
 
 /// Returns the report of one run without the stories of its records; `None` if the seed gives no valid plan.

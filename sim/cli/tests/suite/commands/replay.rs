@@ -7,7 +7,7 @@ use reports::{Report, json};
 use tempfile::TempDir;
 
 use super::stored::ISOLATED;
-use crate::support::{assert_has, directory, ends};
+use crate::support::{assert_has, directory, ends, rerun};
 
 /// The report of a run that loses records after a fault at a random time.
 static REPORT: LazyLock<String> = LazyLock::new(|| {
@@ -40,6 +40,18 @@ fn a_report_replays_and_shrinks_in_an_empty_directory() {
     let ended = ends(dir.path(), "replay report.json --trace off", 1);
     assert_has(&ended.out, &["records lost", "kafkasim replay report.json"]);
     assert_has(&ends(dir.path(), "shrink report.json --runs 3", 0).out, &["acked-writes-durable"]);
+}
+
+#[test]
+fn a_replay_shows_the_tested_changes_of_its_report() {
+    let report = serde_json::to_string(&rerun(ISOLATED, 1)).unwrap();
+    assert_has(&ends(alone(&report).path(), "replay report.json --trace off", 1).out, &["each was rerun"]);
+}
+
+#[test]
+fn a_report_without_its_scenario_file_prints_commands_that_need_none() {
+    let out = ends(alone(&REPORT).path(), "report report.json -v", 1).out;
+    assert_has(&out, &["rerun   kafkasim replay report.json", "kafkasim replay report.json --until"]);
 }
 
 #[test]
