@@ -310,7 +310,7 @@ mod tests {
 
     #[test]
     fn a_lost_marker_explains_the_reset_of_a_consumer_that_has_passed_it() {
-        for (has_passed, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
+        for (has_passed, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
             let mut trace = TraceBuilder::started(config().with_unclean_elections());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(0), 0, &[0]);
             trace.write(0, &[], BatchSummary { is_control: true, ..batch(2, 1, 0, 2) }).commit(0, 0, 0, 3);
