@@ -185,7 +185,9 @@ impl ReadsMonotonic {
         {
             let problem =
                 ReadViolation::ResetInRange { partition: partition.clone(), offset, position: next };
-            let scopes = [Subject::Branch(index).at(fetched - 1), Subject::Remote(index).at(next)];
+            // It fetches the next record that it may read, after any markers.
+            let wanted = log.first_readable(next, log.committed.end(), false).unwrap_or(next);
+            let scopes = [Subject::Branch(index).at(fetched - 1), Subject::Remote(index).at(wanted)];
             let anomaly = ObservedAnomaly::new(AnomalyKind::Rewind, scopes, problem);
             findings
                 .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));

@@ -311,6 +311,16 @@ impl FlowCauses<'_> {
         Some(FlowWait::Write { is_below_min_isr })
     }
 
+    /// Returns whether the partition has no running task, while a transaction is open in the log of positions, and the
+    /// target has lost state. In exactly-once mode, a task reads that log to its end before it starts (KIP-618).
+    fn awaits_hanging_transaction(&self, flow: &Flow, history: &FlowPartition) -> bool {
+        let positions = flow.config().positions_topic(self.sites.name(flow.planned.from)).name;
+        let mut logs = self.sites.logs(flow.planned.to).filter(|log| *log.id.partition.topic == *positions);
+        history.passes.last().is_none_or(|pass| pass.stopped_at.is_some())
+            && !self.state_losses(flow).is_empty()
+            && logs.any(|log| log.replicas.values().any(|replica| replica.first_unstable_offset.is_some()))
+    }
+
     /// Records why the records beyond the position of the flow were not copied.
     fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
         let sites = self.sites;
@@ -331,6 +341,8 @@ impl FlowCauses<'_> {
             && [from, to].iter().any(|cluster| sites.clusters[*cluster].lacks_broker);
         let reason = if sites.has_no_node(flow) {
             "none of its nodes is running"
+        } else if self.awaits_hanging_transaction(flow, history) {
+            "its tasks cannot read their positions, behind a transaction that hangs since the target lost records"
         } else {
             match [from, to, 0].into_iter().find_map(|cluster| sites.clusters[cluster].impairment.as_deref())
             {
