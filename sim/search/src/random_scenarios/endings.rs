@@ -178,14 +178,19 @@ fn recovery(run_state: &RunState<'_>) -> String {
     let plan = run_state.plan;
     let session = plan.broker_session_timeout() + Duration::from_secs(1);
     let known_at = run_state.now + session;
-    let election = match run_state.view.active_controller() {
-        Some(_) => String::new(),
-        None => format!(
-            "[[phase]]\nname = \"election\"\nheal = \"all\"\nuntil = \"state(active_controller) == running\"\nwithin = \"3m\"\n\n\
+    // The controller of ZooKeeper mode stays active without a quorum, and applies the ISR changes of that time afterwards.
+    let leaders = if plan.is_zookeeper_mode() {
+        Some("state(zookeeper_leader) == running && state(active_controller) == running")
+    } else {
+        run_state.view.active_controller().is_none().then_some("state(active_controller) == running")
+    };
+    let election = leaders.map_or(String::new(), |leaders| {
+        format!(
+            "[[phase]]\nname = \"election\"\nheal = \"all\"\nuntil = \"{leaders}\"\nwithin = \"3m\"\n\n\
              [[phase]]\nname = \"sessions\"\nfor = \"{}ms\"\n\n",
             session.as_millis()
-        ),
-    };
+        )
+    });
     let started = plan.hosts().map(|(host, _)| host).filter(|host| !plan.standby.contains(host));
     let nodes = endings::union(started.filter_map(|host| target_of(host, plan))).unwrap_or(Target::Brokers);
     format!(
