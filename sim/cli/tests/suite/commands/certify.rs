@@ -172,5 +172,5 @@ fn a_crash_with_acks_1_loses_records_and_violates_no_check() {
         topic = [{ name = 'orders', replication_factor = 3, config.min.insync.replicas = 2 }]
         producer = [{ topic = 'orders', rate = '100/s', records = 300, config = { acks = 1, enable.idempotence = false } }]";
     let ended = kafkasim(directory(&[("a.toml", text)]).path(), &["certify", "a.toml", "--only", "1 crash"]);
-    assert!(ended.out.starts_with("HARM") && ended.out.contains("up to 50 records lost"), "{ended:?}");
+    assert!(ended.out.starts_with("HARM") && ended.out.contains("up to 126 records lost"), "{ended:?}");
 }

@@ -123,9 +123,8 @@ const UNCAUGHT_TWINS: &[(Twin, &[&str])] = &[
     // The brokers finish their controlled shutdowns one after another, so none leads right after its restart.
     (Twin::NoEffect, &["T04"]),
     // G02: the next LeaderAndIsr request loads the groups again. R15: the schedule needs eligible leader
-    // replicas. S02: the start that fails on the old session closes the logs cleanly. S03: the election comes
-    // too late.
-    (Twin::Harmless, &["G02", "R15", "S02", "S03"]),
+    // replicas. S02: the start that fails on the old session closes the logs cleanly.
+    (Twin::Harmless, &["G02", "R15", "S02"]),
     // `replication-throttled` applies only with KRaft.
     (Twin::Harmless, &["C20"]),
     (Twin::CaughtBy("high-watermark-on-quorum"), &["R11"]),
