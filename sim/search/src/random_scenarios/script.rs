@@ -186,14 +186,17 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> Script {
 /// Returns the groups whose members Kafka lets exit in a safe plan with these faults.
 ///
 /// A fault can last for a whole migration, which exceeds the timeouts at which the transform and the stream application exit.
-/// The latter also shuts down if DeleteRecords passes its position in a global table.
+/// The latter also shuts down if DeleteRecords passes its position in a global table. A member with the consumer protocol exits if
+/// it joins during the first rebalance of a classic group.
 fn groups_that_may_exit(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
     let deletes_records = |fault: &Fault| {
         matches!(fault.action, FaultAction::Operate { operation: Operation::DeleteRecords { .. }, .. })
     };
     let loses_position = base.has_global_table && faults.iter().any(deletes_records);
     let may_exit = |group: &&str| {
-        base.has.migration && matches!(*group, "copy" | "app") || loses_position && *group == "app"
+        base.has.migration && matches!(*group, "copy" | "app")
+            || loses_position && *group == "app"
+            || base.has.needs == Some(Needs::MixedGroup) && *group == "billing"
     };
     base.groups.iter().copied().filter(may_exit).collect()
 }

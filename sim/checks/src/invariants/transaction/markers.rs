@@ -16,8 +16,10 @@ impl PendingMarkers {
     /// Processes an event of a node. If it completes a transaction, returns a partition whose leader has appended no marker
     /// since this coordinator prepared or loaded it.
     ///
-    /// A coordinator leaves out a partition that its metadata lacks: that of a deleted topic, or in ZooKeeper mode any after
-    /// a restart. It reports those that it leaves out for lack of a leader, which have the cause `marker-skipped`.
+    /// A coordinator reports the partitions that it leaves out for lack of a leader, which have the cause `marker-skipped`.
+    ///
+    /// Limit (checks): `transaction-states` requires no marker in a topic that was ever deleted, and none in ZooKeeper mode, where
+    /// a restarted coordinator leaves out the partitions that it does not know yet.
     pub fn observe(&mut self, host: HostId, data: &Observation, model: &Model) -> Option<TopicPartition> {
         match data {
             Observation::Appended { log, role, batch }
